@@ -50,7 +50,7 @@ fn measure(
     let mut group = c.benchmark_group(name);
     group.sample_size(10);
     for &(nodes, resources) in sizes {
-        let mut cluster = Managed::of(nodes, resources);
+        let mut cluster = Managed::new(nodes, resources);
         let id = format!("nodes={nodes},resources={resources}");
         group.bench_function(BenchmarkId::from_parameter(id), |b| {
             b.iter_custom(|times| (0..times).map(|_| once(&mut cluster)).sum());

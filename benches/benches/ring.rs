@@ -8,7 +8,7 @@ use ringwright_benches::Ring;
 fn rotate(c: &mut Criterion) {
     let mut group = c.benchmark_group("ring/rotate");
     for nodes in [3, 16, 64] {
-        let mut ring = Ring::of(nodes);
+        let mut ring = Ring::new(nodes);
         group.throughput(Throughput::Elements(u64::from(nodes)));
         group.bench_function(
             BenchmarkId::from_parameter(format_args!("nodes={nodes}")),
@@ -24,7 +24,7 @@ fn rotate(c: &mut Criterion) {
 fn large(c: &mut Criterion) {
     let mut group = c.benchmark_group("ring/large");
     for nodes in [3, 16] {
-        let mut ring = Ring::of(nodes);
+        let mut ring = Ring::new(nodes);
         group.throughput(Throughput::Bytes(60_000 * u64::from(nodes)));
         group.bench_function(
             BenchmarkId::from_parameter(format_args!("nodes={nodes}")),

@@ -16,7 +16,7 @@ fn frames() -> Vec<(&'static str, Frame)> {
     let me = NodeId(1);
     let nodes = |n: u32| (1..=n).map(NodeId).collect::<Vec<_>>();
     let token = Token {
-        header: Header::of(me),
+        header: Header::new(me),
         seq: 0x61,
         ring_id: RING,
         ..Token::default()
@@ -40,7 +40,7 @@ fn frames() -> Vec<(&'static str, Frame)> {
         ))
     };
     let join = Join {
-        header: Header::of(me),
+        header: Header::new(me),
         system_from: me,
         ring_seq: 9,
         proc_list: nodes(64),
@@ -51,7 +51,7 @@ fn frames() -> Vec<(&'static str, Frame)> {
         .map(|node| (node, CommitEntry::default()))
         .collect();
     let commit = Commit {
-        header: Header::of(me),
+        header: Header::new(me),
         token_seq: 1,
         ring_id: RING,
         retrans_flg: 0,

@@ -29,7 +29,7 @@ impl Ring {
     /// # Panics
     /// If the ring does not form, which is a bug.
     #[must_use]
-    pub fn of(nodes: u32) -> Self {
+    pub fn new(nodes: u32) -> Self {
         let ids: Vec<_> = (1..=nodes).map(NodeId).collect();
         let start = |&me| Engine::new(Config::new(me, &ids), Stable::default(), 0, Instant::ZERO);
         let engines = ids
@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn every_message_reaches_every_node() {
-        let mut ring = Ring::of(5);
+        let mut ring = Ring::new(5);
         assert_eq!(ring.all_send(100), 25);
         assert_eq!(ring.all_send(5000), 25);
     }

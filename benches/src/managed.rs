@@ -42,7 +42,7 @@ impl Managed {
     /// # Panics
     /// If a resource does not start, which is a bug.
     #[must_use]
-    pub fn of(nodes: u32, resources: usize) -> Self {
+    pub fn new(nodes: u32, resources: usize) -> Self {
         let mut cluster = Self {
             now: Instant::ZERO,
             nodes: (0..nodes).map(|_| None).collect(),
@@ -278,7 +278,7 @@ mod tests {
 
     #[test]
     fn resources_of_lost_node_are_recovered() {
-        let mut cluster = Managed::of(3, 6);
+        let mut cluster = Managed::new(3, 6);
         for _ in 0..2 {
             cluster.fail_over();
             let held: usize = cluster.held.iter().map(BTreeSet::len).sum();

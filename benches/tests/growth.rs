@@ -8,7 +8,7 @@ type Work = fn(&mut Managed) -> Duration;
 
 /// Counts the allocations of `work` in a cluster of three nodes.
 fn allocations(resources: usize, work: Work) -> u64 {
-    let mut cluster = Managed::of(3, resources);
+    let mut cluster = Managed::new(3, resources);
     let counted = allocation_counter::measure(|| {
         work(&mut cluster);
     });

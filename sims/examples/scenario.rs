@@ -10,7 +10,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let seed = arguments.next().unwrap_or("0".into()).parse()?;
     let engine: Engine = arguments.next().unwrap_or("step".into()).parse()?;
     let scenario = scenario::find(&name).ok_or("no such scenario")?;
-    let case = scenario.case(seed, &Options::of(implementation));
+    let case = scenario.case(seed, &Options::new(implementation));
     let run = case.run_on(engine)?;
     println!("{}: {}\n", scenario.name, scenario.sentence);
     for fault in &run.timeline.faults {

@@ -280,7 +280,7 @@ impl SingleNode {
 
     fn frame(&self, script: &mut Script<'_>) -> Frame {
         let sender = script.node();
-        let header = Header::of(sender);
+        let header = Header::new(sender);
         let ring_id = self.ring(script);
         let stats = self.node.engine().ring().stats();
         let [seq, tokens] =

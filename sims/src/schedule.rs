@@ -125,7 +125,7 @@ fn on_knet(settings: &Settings, links: u64, keys: &mut TimingKeys) -> Settings {
     }
     conf.push_str("}\n");
     let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new());
-    Settings::of(setup.expect("nodes with addresses"), settings.seed)
+    Settings::from_setup(setup.expect("nodes with addresses"), settings.seed)
 }
 
 /// Returns the link properties without faults: usually fast, but sometimes slow enough for phases to last.

@@ -58,7 +58,7 @@ impl Settings {
     /// # Panics
     /// Panics if there are more machines than numbers.
     #[must_use]
-    pub fn of(setup: Setup, seed: u64) -> Self {
+    pub fn from_setup(setup: Setup, seed: u64) -> Self {
         let nodes = u32::try_from(setup.machines.len()).expect("few machines");
         let mut settings = Self::new(nodes, seed);
         let boots = setup.machines.values().find_map(normal_boot);

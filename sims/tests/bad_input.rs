@@ -12,7 +12,7 @@ use ringwright_totem::wire::{
 };
 
 fn ring_of_three() -> Cluster {
-    let mut c = Cluster::of(3);
+    let mut c = Cluster::new(3);
     c.until_one_ring();
     c.pass(Duration::from_secs(1));
     c
@@ -26,7 +26,7 @@ fn dropped(c: &Cluster, node: u32) -> u64 {
 fn frames(ring_id: RingId) -> Vec<Frame> {
     let me = NodeId(1);
     let members = [1, 2, 3].map(NodeId);
-    let header = Header::of(me);
+    let header = Header::new(me);
     let payload = Bytes::from_static(&[0; 64]);
     vec![
         Frame::Token(Token {
@@ -100,7 +100,7 @@ fn senders_outside_the_nodelist_are_dropped() {
     let rings = c.rings(2).len();
     let stranger = NodeId(77);
     let ring_id = RingId::new(stranger, 400);
-    let header = Header::of(stranger);
+    let header = Header::new(stranger);
     let join = Join {
         header,
         system_from: stranger,
@@ -122,7 +122,7 @@ fn senders_outside_the_nodelist_are_dropped() {
         Bytes::from_static(b"hello"),
     );
     let oversized = Join {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         system_from: NodeId(1),
         ring_seq: 400,
         proc_list: (1..=384).map(NodeId).collect(),
@@ -144,7 +144,7 @@ fn sequence_numbers_outside_the_window_are_dropped() {
     // The window has room for 16384 messages.
     for seq in [0, 17_000] {
         let token = Token {
-            header: Header::of(NodeId(1)),
+            header: Header::new(NodeId(1)),
             seq,
             token_seq: 1_000_000,
             ring_id,
@@ -165,7 +165,7 @@ fn sequence_numbers_outside_the_window_are_dropped() {
 fn a_ring_sequence_above_the_limit_is_ignored() {
     let mut c = ring_of_three();
     let mut join = Join {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         system_from: NodeId(1),
         ring_seq: (1 << 62) + 1,
         proc_list: [1, 2, 3].map(NodeId).to_vec(),
@@ -185,7 +185,7 @@ fn a_spoofed_node_can_rejoin() {
         let mut c = ring_of_three();
         c.crash(3).until_ring_of(&[1, 2]);
         let join = Join {
-            header: Header::of(NodeId(3)),
+            header: Header::new(NodeId(3)),
             system_from: NodeId(3),
             ring_seq,
             proc_list: [1, 2, 3].map(NodeId).to_vec(),

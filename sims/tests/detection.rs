@@ -328,7 +328,7 @@ fn a_corosync_member_follows_early_detection() {
             let mut setup = Setup::from_conf(MIXED, Implementation::Ringwright, &BTreeMap::new())
                 .expect("it describes machines");
             setup.machine(NodeId(corosync)).implementation = Implementation::Corosync3_1_7;
-            let mut c = started(Settings::of(setup, 11));
+            let mut c = started(Settings::from_setup(setup, 11));
             let gathered = |c: &Cluster| c.node(corosync).engine().ring().stats().gather_entered;
             let before = gathered(&c);
             c.crash(dead);

@@ -16,7 +16,7 @@ fn runs<T>(
 ) -> Vec<(BTreeMap<&'static str, f64>, T)> {
     let scenario = scenario::find(name).expect("a scenario");
     let run = |seed| {
-        let case = scenario.case(seed, &Options::of(implementation));
+        let case = scenario.case(seed, &Options::new(implementation));
         let run = case.run_on(Engine::Step).expect("it runs");
         assert_eq!(
             run.unmet,
@@ -239,7 +239,7 @@ fn a_late_duplicate_address_splits_half_of_the_rings() {
 #[test]
 fn merged_summaries_equal_the_whole() {
     let scenario = scenario::find("s08").expect("a scenario");
-    let draw = |seed| scenario.case(seed, &Options::of(Implementation::Corosync2_4_3));
+    let draw = |seed| scenario.case(seed, &Options::new(Implementation::Corosync2_4_3));
     let run = |seeds| sweep::run(seeds, Engine::Step, draw).expect("it runs");
     let mut parts = run(7..20);
     parts.merge(run(0..7));

@@ -12,7 +12,7 @@ fn committed() -> (Node, Commit) {
     feed(
         &mut node,
         &Frame::Join(Join {
-            header: Header::of(other),
+            header: Header::new(other),
             system_from: other,
             ring_seq: 4,
             proc_list: vec![other, me],
@@ -27,7 +27,7 @@ fn committed() -> (Node, Commit) {
     feed(
         &mut node,
         &Frame::Commit(Commit {
-            header: Header::of(other),
+            header: Header::new(other),
             token_seq: 1,
             ring_id,
             retrans_flg: 0,

@@ -34,7 +34,7 @@ fn run(conf: &str, implementation: Implementation, script: &str, until: u64) -> 
     let started = format!("0s start 1; 0s start 2; 0s start 3; {script}");
     let script = text::parse(&started).expect("a script");
     let until = Instant::ZERO + Duration::from_secs(until);
-    let case = Case::new(Settings::of(setup, 7), script, until);
+    let case = Case::new(Settings::from_setup(setup, 7), script, until);
     let run = case
         .run::<Step>()
         .expect("the engine supports every script");

@@ -20,7 +20,7 @@ const MERGE: Duration = Duration::from_millis(200);
 const FORMING: Duration = Duration::from_millis(50);
 
 fn ring_of_three() -> Cluster {
-    let mut c = Cluster::of(3);
+    let mut c = Cluster::new(3);
     c.until_one_ring();
     c
 }
@@ -54,7 +54,7 @@ fn a_lone_node_forms_a_ring_at_once() {
 /// rings a second.
 #[test]
 fn nodes_that_declared_each_other_failed_merge() {
-    let mut c = Cluster::of(2);
+    let mut c = Cluster::new(2);
     c.until_one_ring();
     let pause = Box::new(Verb::Pause(NodeId(1)));
     c.apply(&Verb::When {
@@ -186,7 +186,7 @@ fn a_kept_ring_sequence_prevents_reused_ids() {
 #[test]
 fn a_crash_while_storing_wastes_only_a_ring_id() {
     for durable in [true, false] {
-        let mut c = Cluster::of(3);
+        let mut c = Cluster::new(3);
         let node = NodeId(1);
         c.apply(&Verb::CrashAtStore { node, durable });
         c.pass(Duration::from_millis(1)).start(1, Store::Kept);

@@ -10,7 +10,7 @@ use ringwright_sims::{Cluster, MessageId, Settings, Step, World};
 use ringwright_totem::wire::Kind;
 
 fn ring_of(nodes: u32) -> Cluster {
-    let mut c = Cluster::of(nodes);
+    let mut c = Cluster::new(nodes);
     c.until_one_ring();
     c.pass(Duration::from_secs(1));
     c

@@ -22,7 +22,7 @@ fn start(nodes: u32, algorithm: &str) -> Cluster {
          device {{\n    model: net\n    {votes}\n    net {{\n      host: 10.9.9.9\n      algorithm: {algorithm}\n    }}\n  }}\n}}\n"
     );
     let setup = Setup::from_conf(&conf, Implementation::Corosync3_1_7, &BTreeMap::new());
-    let mut c = Cluster::started(Settings::of(setup.expect("a cluster"), 7));
+    let mut c = Cluster::started(Settings::from_setup(setup.expect("a cluster"), 7));
     c.pass(Duration::from_secs(15));
     c
 }

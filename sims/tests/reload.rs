@@ -39,7 +39,7 @@ fn three_of_four<W: World>(implementations: [Implementation; 4]) -> Cluster<W> {
     for node in 1..=3 {
         setup = setup.with_conf(NodeId(node), &conf(3, ""));
     }
-    let mut c = Cluster::not_started(Settings::of(setup, 7));
+    let mut c = Cluster::not_started(Settings::from_setup(setup, 7));
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -141,7 +141,7 @@ fn a_removed_node_stays_outside_the_ring() {
     for node in [1, 2] {
         setup = setup.with_conf(NodeId(node), &conf(3, ""));
     }
-    let mut c = Cluster::<Step>::not_started(Settings::of(setup, 7));
+    let mut c = Cluster::<Step>::not_started(Settings::from_setup(setup, 7));
     for node in 1..=4 {
         c.start(node, Store::Lost);
     }

@@ -62,7 +62,7 @@ fn the_production_loop_reports_unsupported_scenarios() {
     let refused = |name, implementation| {
         let case = scenario::find(name)
             .expect("a scenario")
-            .case(1, &Options::of(implementation));
+            .case(1, &Options::new(implementation));
         Turmoil::supports(&case.settings, &case.script).err()
     };
     for scenario in scenario::all() {
@@ -102,7 +102,7 @@ fn run_twice<'a>(
             for seed in 0..seeds {
                 let run = || {
                     let run = scenario
-                        .case(seed, &Options::of(implementation))
+                        .case(seed, &Options::new(implementation))
                         .run_on(engine)
                         .ok()?;
                     Some((run.digest, run.timeline))

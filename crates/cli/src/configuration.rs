@@ -31,7 +31,7 @@ pub(crate) struct Configuration {
 
 impl Configuration {
     /// The configuration of this daemon's cluster.
-    pub(crate) fn of(control: Control) -> Self {
+    pub(crate) fn new(control: Control) -> Self {
         Self {
             control,
             file: None,

@@ -304,7 +304,7 @@ fn floods_of_implausible_frames_are_summarised() {
             .success()
     );
     let join = Join {
-        header: Header::of(NodeId(2)),
+        header: Header::new(NodeId(2)),
         system_from: NodeId(2),
         // Too large for any ring. A smaller sequence would be accepted after enough repetitions.
         ring_seq: u64::MAX,

@@ -51,7 +51,7 @@ pub fn cluster(files: &[File]) -> Cluster {
     let parsed = files
         .iter()
         .map(|file| parse(&file.name, file.bytes.clone()));
-    let cluster = Cluster::of(parsed);
+    let cluster = Cluster::new(parsed);
     let keys = cluster.files().iter().zip(files).map(|(parsed, file)| {
         let elsewhere = parsed.config.cmap.get("totem.keyfile").is_some();
         file.key.filter(|_| !elsewhere)

@@ -32,7 +32,7 @@ fn findings(files: &[&str]) -> Vec<Finding> {
         .iter()
         .zip(names)
         .map(|(text, name)| parse(name, *text));
-    let mut found = lint(&Cluster::of(parsed));
+    let mut found = lint(&Cluster::new(parsed));
     found.retain(|found| {
         let everywhere = ["unencrypted", "even-votes"].contains(&found.rule.name);
         found.rule.severity < Severity::Info && !everywhere

@@ -44,7 +44,7 @@ fn cluster(files: &[PathBuf]) -> Cluster {
         let name = path.file_name().expect("a file").to_string_lossy();
         parse(&name, fs::read(path).expect("a readable case"))
     });
-    let mut cluster = Cluster::of(parsed);
+    let mut cluster = Cluster::new(parsed);
     let folder = files.first().and_then(|file| file.parent()).expect("files");
     if let Ok(hosts) = fs::read_to_string(folder.join("hosts")) {
         cluster = cluster.with_names(|name| {
@@ -238,7 +238,7 @@ fn fixes_resolve_their_findings_and_nothing_else() {
                 continue;
             }
             fixes += 1;
-            let again = Cluster::of([parse("fixed.conf", outcome.bytes.clone())]);
+            let again = Cluster::new([parse("fixed.conf", outcome.bytes.clone())]);
             assert_eq!(found_by(rule, &again), "", "{}", rule.name);
             let text = String::from_utf8(outcome.bytes).expect("text");
             compare(&folder.join("fixed.txt"), &text);
@@ -308,7 +308,7 @@ fn a_key_missing_on_one_node_is_reported() {
             mode: 0o400,
         };
         let files = names.map(|name| parse(name, text.clone()));
-        let cluster = Cluster::of(files).with_keys(with.map(|with| with.then_some(key)).into());
+        let cluster = Cluster::new(files).with_keys(with.map(|with| with.then_some(key)).into());
         let findings = lint(&cluster);
         let missing = findings
             .iter()
@@ -334,7 +334,7 @@ fn two_node_with_a_tie_breaker_is_reported_as_in_corosync() {
             "totem {{\nversion: 2\ntransport: udpu\n}}\nnodelist {{\n{nodes}}}\n\
              quorum {{\nprovider: corosync_votequorum\ntwo_node: 1\n{keys}\n}}\n"
         );
-        let found = lint(&Cluster::of([parse("f", file)]));
+        let found = lint(&Cluster::new([parse("f", file)]));
         let names = found.iter().map(|found| found.rule.name);
         names
             .filter(|name| name.starts_with("two-node") || *name == "quorum-option")
@@ -359,7 +359,7 @@ fn each_name_is_looked_up_once() {
         )
     };
     let mut asked = Vec::new();
-    let _ = Cluster::of([file("a"), file("b")]).with_names(|name| {
+    let _ = Cluster::new([file("a"), file("b")]).with_names(|name| {
         asked.push(name.to_owned());
         Vec::<IpAddr>::new()
     });
@@ -375,7 +375,7 @@ fn this_machine_must_be_listed() {
             addresses: vec!["127.0.0.1".parse().expect("ip"), ip.parse().expect("ip")],
             missing_dirs: Vec::new(),
         };
-        let found = lint(&Cluster::of([parse("f", file)]).on_host(host));
+        let found = lint(&Cluster::new([parse("f", file)]).on_host(host));
         let names = found.iter().map(|found| found.rule.name);
         names
             .filter(|name| ["not-listed", "address-not-here"].contains(name))
@@ -394,7 +394,7 @@ fn bindnetaddr_does_not_identify_the_node() {
             "totem {{\nversion: 2\ntransport: udpu\ninterface {{\nbindnetaddr: {address}\n}}\n}}\n\
              nodelist {{\nnode {{\nring0_addr: 10.0.0.1\n}}\n}}\n"
         );
-        let found = lint(&Cluster::of([parse("f", file)]));
+        let found = lint(&Cluster::new([parse("f", file)]));
         assert!(
             found
                 .iter()
@@ -425,7 +425,7 @@ fn one_line_sections_are_not_reported_as_missing() {
     for section in sections {
         let one_line = section.trim_end().replace('\n', " ") + "\n";
         let file = sections.concat().replace(section, &one_line);
-        let found = lint(&Cluster::of([parse("f", file)]));
+        let found = lint(&Cluster::new([parse("f", file)]));
         let errors = found
             .iter()
             .filter(|found| found.rule.severity == Severity::Error);
@@ -439,7 +439,7 @@ fn one_line_sections_are_not_reported_as_missing() {
 fn a_byte_order_mark_is_one_fixable_finding() {
     let healthy = fs::read(data().join("lint/healthy.conf")).expect("a case");
     let marked = [b"\xef\xbb\xbf".as_slice(), &healthy].concat();
-    let found = lint(&Cluster::of([parse("f", marked.clone())]));
+    let found = lint(&Cluster::new([parse("f", marked.clone())]));
     let names: Vec<_> = found.iter().map(|found| found.rule.name).collect();
     assert_eq!(names, ["byte-order-mark"]);
     assert_eq!(fix("f", &marked, None, |_| true).bytes, healthy);
@@ -456,7 +456,7 @@ fn the_least_common_value_is_reported_first() {
         let text = format!("totem {{\ninterface {{\nmcastport: {port}\n}}\n}}\n");
         parse(name, text)
     };
-    let cluster = Cluster::of([file("a", 5406), file("b", 5405), file("c", 5405)]);
+    let cluster = Cluster::new([file("a", 5406), file("b", 5405), file("c", 5405)]);
     let found = lint(&cluster);
     let differs = found.iter().find(|found| found.rule.name == "port-differs");
     let differs = differs.expect("a finding");
@@ -470,7 +470,7 @@ fn the_least_common_value_is_reported_first() {
 #[test]
 fn findings_match_the_version() {
     let rules = |conf: &str, version: Option<&str>| -> Vec<&str> {
-        let mut cluster = Cluster::of([parse("a.conf", conf)]);
+        let mut cluster = Cluster::new([parse("a.conf", conf)]);
         if let Some(version) = version {
             cluster = cluster.for_version(version.parse().expect("a version"));
         }
@@ -518,7 +518,7 @@ fn findings_match_the_version() {
 #[test]
 fn corosync_3_findings_do_not_apply_to_corosync_2() {
     let found = |conf: &str, version: &str| -> Vec<&str> {
-        let cluster = Cluster::of([parse("a.conf", conf)]);
+        let cluster = Cluster::new([parse("a.conf", conf)]);
         let found = lint(&cluster.for_version(version.parse().expect("a version")));
         let names = found.iter().map(|found| found.rule.name);
         names.collect()

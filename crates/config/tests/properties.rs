@@ -179,7 +179,7 @@ proptest! {
         asked in any::<bool>(),
     ) {
         let parsed = files.iter().map(|bytes| parse("any", bytes.clone()));
-        let mut cluster = Cluster::of(parsed);
+        let mut cluster = Cluster::new(parsed);
         if asked {
             let host = Host { name: "alpha".into(), addresses: vec!["10.0.0.9".parse().expect("ip")], missing_dirs: Vec::new() };
             cluster = cluster.with_names(|_| vec!["127.0.1.1".parse().expect("ip")]).on_host(host);
@@ -203,7 +203,7 @@ proptest! {
         prop_assert_eq!(&twice.bytes, &once.bytes);
         prop_assert!(twice.findings.is_empty());
         let errors = |bytes: &[u8]| {
-            let found = lint(&Cluster::of([parse("any", bytes)]));
+            let found = lint(&Cluster::new([parse("any", bytes)]));
             let errors = found.iter().filter(|found| found.rule.severity == Severity::Error);
             errors.count()
         };

@@ -42,7 +42,7 @@ fn modes_choose_links_as_libknet_does() {
     let used = |mode, priority| {
         let options = LinkOptions::default().with_priority(priority);
         let config = |me| config(me, 2, 3).with_mode(mode).with_link(2, options);
-        let mut network = Network::of(vec![config(1), config(2)], None);
+        let mut network = Network::from_configs(vec![config(1), config(2)], None);
         network.run(MILLIS * 500);
         network.log.clear();
         for _ in 0..4 {

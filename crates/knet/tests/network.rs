@@ -78,13 +78,13 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn new(nodes: u32, links: u8, credentials: Option<&Credentials>) -> Self {
-        Self::of(
+        Self::from_configs(
             (1..=nodes).map(|me| config(me, nodes, links)).collect(),
             credentials,
         )
     }
 
-    pub(crate) fn of(configs: Vec<Config>, credentials: Option<&Credentials>) -> Self {
+    pub(crate) fn from_configs(configs: Vec<Config>, credentials: Option<&Credentials>) -> Self {
         let knet = |(me, config): (u32, Config)| {
             let slots = Slots::new(credentials, &[u8::try_from(me).unwrap(); 32]);
             (me, Knet::new(Instant::ZERO, config, slots).unwrap())

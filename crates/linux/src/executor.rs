@@ -215,7 +215,7 @@ impl Executor for LinuxExecutor {
     }
 
     async fn set_secret(&self, word: ClusterSecret) {
-        self.cluster().secret = Secret::of(word);
+        self.cluster().secret = Secret::new(word);
         self.update_filter().await;
     }
 

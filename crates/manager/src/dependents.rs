@@ -20,7 +20,7 @@ pub(super) struct AddressDependents {
 }
 
 impl AddressDependents {
-    pub(super) fn of(cib: &Cib) -> Self {
+    pub(super) fn new(cib: &Cib) -> Self {
         let all = primitives(cib).into_iter();
         let sources = all.filter(|(primitive, _)| primitive.attrs.get("type") == Some("IPsrcaddr"));
         let sources = sources.flat_map(|(primitive, _)| &primitive.params);
@@ -122,7 +122,7 @@ mod tests {
             "<cib><configuration><crm_config/><nodes/><resources>{resources}</resources><constraints>{constraints}</constraints>\
              </configuration><status/></cib>"
         );
-        AddressDependents::of(&Cib::parse("cib.xml", &text).expect("valid test CIB").cib)
+        AddressDependents::new(&Cib::parse("cib.xml", &text).expect("valid test CIB").cib)
     }
 
     #[test]

@@ -182,7 +182,7 @@ impl Transition {
                 count += 1;
             }
             if count == 0 {
-                let lane = Lane::of(step);
+                let lane = Lane::from_step(step);
                 transition.ready.entry(lane).or_default().insert(*id);
             } else {
                 transition.waits.insert(*id, count);
@@ -258,7 +258,7 @@ impl Transition {
             Progress::Failed
         };
         self.running.remove(&id);
-        self.load.remove(Lane::of(step));
+        self.load.remove(Lane::from_step(step));
         let mut freed = Vec::new();
         if done {
             for follower in self.followers.get(&id).into_iter().flatten() {
@@ -273,7 +273,10 @@ impl Transition {
         }
         for id in freed {
             if let Some((step, _)) = self.steps.get(&id) {
-                self.ready.entry(Lane::of(step)).or_default().insert(id);
+                self.ready
+                    .entry(Lane::from_step(step))
+                    .or_default()
+                    .insert(id);
             }
         }
         self.steps.get(&id).map(|(step, _)| step)
@@ -317,7 +320,7 @@ enum Lane {
 }
 
 impl Lane {
-    fn of(step: &Step) -> Self {
+    fn from_step(step: &Step) -> Self {
         match &step.work {
             Work::Agent { node, action, .. } => Self::Agent {
                 node: *node,

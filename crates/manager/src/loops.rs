@@ -155,7 +155,7 @@ mod tests {
             loops_of(&[order("y", "a"), order("a", "x")]).unwrap(),
             "a, x, y: none can start, since these constraints form a cycle: g, o0, o1"
         );
-        let set = ResourceSet::of(["a", "b", "c"]);
+        let set = ResourceSet::new(["a", "b", "c"]);
         assert!(loops_of(&[Order::of_sets([set]), order("c", "a")]).is_some());
         let mut stops = order("b", "a");
         stops.attrs.set("first-action", "stop");

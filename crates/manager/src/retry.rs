@@ -49,13 +49,13 @@ impl RetryState {
 pub(super) struct Retries(BTreeMap<String, RetryState>);
 
 impl Retries {
-    fn of(&mut self, resource: &str) -> &mut RetryState {
+    fn state_mut(&mut self, resource: &str) -> &mut RetryState {
         self.0.entry(resource.to_string()).or_default()
     }
 
     /// A start came too late for its lease. Returns true if it is forgiven.
     pub(super) fn late(&mut self, now: Instant, resource: &str) -> bool {
-        let retry = self.of(resource);
+        let retry = self.state_mut(resource);
         retry.late += 1;
         retry.tried = Some(now);
         retry.late <= LATE_MAX
@@ -68,7 +68,7 @@ impl Retries {
 
     /// A failure was counted.
     pub(super) fn failed(&mut self, now: Instant, resource: &str) {
-        let retry = self.of(resource);
+        let retry = self.state_mut(resource);
         retry.failures = retry.failures.saturating_add(1);
         (retry.late, retry.tried) = (0, None);
         retry.again = Some(now + retry.pause());
@@ -112,7 +112,7 @@ impl Manager {
                 && intent::is_wanted(&self.shared.base, &resource)
             {
                 // If the message is lost, it is sent again.
-                let retry = self.retries.of(&resource);
+                let retry = self.retries.state_mut(&resource);
                 retry.again = Some(self.now + retry.pause());
                 let node = Some(self.own.name.clone());
                 let resource = Some(resource);

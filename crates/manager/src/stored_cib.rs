@@ -38,7 +38,7 @@ impl fmt::Display for CibVersion {
 
 impl CibVersion {
     /// Returns the version in a document's root element. Missing parts are 0.
-    pub(super) fn of(cib: &Cib) -> Self {
+    pub(super) fn from_cib(cib: &Cib) -> Self {
         let number = |name| cib.attrs.get(name).and_then(|text| text.parse().ok());
         Self {
             admin_epoch: number("admin_epoch").unwrap_or(0),
@@ -141,10 +141,10 @@ impl StoredCib {
         let text = text.trim_end();
         Ok(Self {
             term: 0,
-            version: CibVersion::of(&cib),
+            version: CibVersion::from_cib(&cib),
             text: text.into(),
             digest: fnv(text.as_bytes()),
-            dependents: Arc::new(AddressDependents::of(&cib)),
+            dependents: Arc::new(AddressDependents::new(&cib)),
             primitives: Arc::new(PrimitiveIndex::new(&cib)),
             cib: Arc::new(cib),
         })

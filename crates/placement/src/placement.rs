@@ -16,7 +16,7 @@ use crate::xml::Text;
 /// Inputs besides the cluster information base.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// The release of Pacemaker whose rules decide. Default: the one that fits the base, see [`Release::of`].
+    /// The release of Pacemaker whose rules decide. Default: the one that fits the base, see [`Release::detect`].
     pub release: Option<Release>,
     /// Time to decide for, in seconds since the epoch; overrides the base. Default: none.
     pub now: Option<i64>,
@@ -38,7 +38,7 @@ impl Options {
 
     /// Returns the release whose rules decide: `release`, else the one that fits the base.
     pub fn rules(&self, cib: &Cib) -> Release {
-        self.release.unwrap_or_else(|| Release::of(cib))
+        self.release.unwrap_or_else(|| Release::detect(cib))
     }
 }
 

@@ -17,7 +17,7 @@ pub enum Release {
 impl Release {
     /// Returns the release that fits the cluster which wrote the document: by its schema, its `dc-version`, its feature set, or
     /// the times in its node states; 2.1.5 if nothing points to a newer one.
-    pub fn of(cib: &Cib) -> Self {
+    pub fn detect(cib: &Cib) -> Self {
         let schema = cib.attrs.get("validate-with").unwrap_or_default();
         let schema = schema.strip_prefix("pacemaker-").map_or([0; 3], version);
         let mut options = cib.crm_config.iter();

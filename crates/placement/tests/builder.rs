@@ -25,7 +25,7 @@ fn everything() -> CibBuilder {
     let mut inherited = dummy("t2");
     inherited
         .params
-        .push(NvSet::of(&[("x", "1")]).when(site.clone()));
+        .push(NvSet::new(&[("x", "1")]).when(site.clone()));
     Cib::builder()
         .option("stonith-enabled", "false")
         .at(1_700_000_000)
@@ -62,10 +62,10 @@ fn everything() -> CibBuilder {
         .constraint(Location::new("g", "n1", 100))
         .constraint(Location::new("g", "n1", -INFINITY).set("resource-discovery", "never"))
         .constraint(Location::by_rules("c", [site.score(50)]))
-        .constraint(Location::of_set(ResourceSet::of(["t2", "g"]), "n2", 7))
+        .constraint(Location::of_set(ResourceSet::new(["t2", "g"]), "n2", 7))
         .constraint(Colocation::new("t2", "m", INFINITY).set("with-rsc-role", "Promoted"))
         .constraint(Colocation::of_sets(
-            [ResourceSet::of(["t2", "g1"]).set("sequential", "false")],
+            [ResourceSet::new(["t2", "g1"]).set("sequential", "false")],
             5,
         ))
         .constraint(
@@ -74,8 +74,8 @@ fn everything() -> CibBuilder {
                 .set("kind", "Optional"),
         )
         .constraint(Order::of_sets([
-            ResourceSet::of(["t2", "g"]),
-            ResourceSet::of(["c"]),
+            ResourceSet::new(["t2", "g"]),
+            ResourceSet::new(["c"]),
         ]))
         .constraint(Ticket::new("g", "paris").set("loss-policy", "stop"))
         .ticket("paris", true)

@@ -100,7 +100,7 @@ fn ineffective_constraints_are_explained() {
             "ip is not a promotable clone, so it is never Promoted; at most, db-clone prefers the nodes that ip prefers",
         ),
         (
-            Order::of_sets([ResourceSet::of(["ip", "mail"]).set("sequential", "false")]).into(),
+            Order::of_sets([ResourceSet::new(["ip", "mail"]).set("sequential", "false")]).into(),
             "the only set has sequential=false",
         ),
         (order("ip", "ip").into(), "both sides are ip"),
@@ -165,7 +165,7 @@ fn the_name_of_a_known_instance_refers_to_its_clone() {
 
 #[test]
 fn other_members_of_a_set_still_apply() {
-    let set = ResourceSet::of(["ip", "ipp", "mail"]);
+    let set = ResourceSet::new(["ip", "ipp", "mail"]);
     let cib = with(Order::of_sets([set]));
     assert_eq!(
         reasons(&cib),

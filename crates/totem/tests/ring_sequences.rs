@@ -175,7 +175,7 @@ impl Cluster {
 /// A JOIN in the name of a node, as if it were on a ring with this sequence.
 fn join(from: usize, ring_seq: u64) -> Frame {
     Frame::Join(Join {
-        header: Header::of(id(from)),
+        header: Header::new(id(from)),
         system_from: id(from),
         ring_seq,
         proc_list: (0..3).map(id).collect(),
@@ -217,7 +217,7 @@ fn commit_token_with_forged_sequence_is_dropped() {
     c.inject(
         1,
         &Frame::Commit(Commit {
-            header: Header::of(id(0)),
+            header: Header::new(id(0)),
             token_seq: 1,
             ring_id: RingId::new(id(0), 1 << 62),
             retrans_flg: 0,

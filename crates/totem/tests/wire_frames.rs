@@ -78,7 +78,7 @@ fn recorded_token_matches_corosyncs_log() {
         Frame::Token(Token {
             header: Header {
                 target: 0x0100_0000,
-                ..Header::of(NodeId(2))
+                ..Header::new(NodeId(2))
             },
             seq: 0x61,
             token_seq: 0x81d,

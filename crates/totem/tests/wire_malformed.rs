@@ -39,7 +39,7 @@ fn token(requests: usize) -> Token {
         requests
     ];
     Token {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         ring_id: RING,
         rtr,
         ..Token::default()
@@ -48,7 +48,7 @@ fn token(requests: usize) -> Token {
 
 fn join(candidates: usize, failed: usize) -> Bytes {
     Join {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         system_from: NodeId(1),
         ring_seq: 1,
         proc_list: vec![NodeId(1); candidates],
@@ -59,7 +59,7 @@ fn join(candidates: usize, failed: usize) -> Bytes {
 
 fn commit(members: usize) -> Bytes {
     Commit {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         token_seq: 1,
         ring_id: RING,
         retrans_flg: 0,
@@ -160,7 +160,7 @@ fn join_with_missing_nodes() {
 #[test]
 fn foreign_frames_are_identified() {
     let ours = HoldCancel {
-        header: Header::of(NodeId(1)),
+        header: Header::new(NodeId(1)),
         ring_id: RING,
     }
     .encode();

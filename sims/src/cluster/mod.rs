@@ -38,7 +38,7 @@ pub struct Cluster<W: World = Step> {
 impl Cluster {
     /// Creates a cluster of `nodes` nodes on the fast engine, all just started.
     #[must_use]
-    pub fn of(nodes: u32) -> Self {
+    pub fn new(nodes: u32) -> Self {
         Self::started(Settings::new(nodes, 7))
     }
 

@@ -98,7 +98,7 @@ impl Site {
     /// Returns the settings for a world of such machines.
     pub(crate) fn settings(&self, seed: u64) -> Result<Settings, SetupError> {
         let setup = Setup::from_conf(&self.conf(), self.implementation, &BTreeMap::new())?;
-        Ok(Settings::of(setup, seed))
+        Ok(Settings::from_setup(setup, seed))
     }
 
     /// Returns the link properties, which are the same between any two machines.

@@ -104,7 +104,7 @@ pub(super) fn evaluate(question: &Question, case: &mut Case, remedies: &[Remedy]
         }
         run = self::run(case);
     }
-    let effect = Effect::of(&run.timeline, &meant, question);
+    let effect = Effect::new(&run.timeline, &meant, question);
     (run, effect)
 }
 

@@ -117,7 +117,7 @@ impl Draft {
         let script = text::parse(&self.script);
         let script = script.unwrap_or_else(|error| panic!("{error} in\n{}", self.script));
         let until = Instant::ZERO + Duration::from_secs_f64(self.until);
-        Case::new(Settings::of(self.setup, rng.bits()), script, until)
+        Case::new(Settings::from_setup(self.setup, rng.bits()), script, until)
     }
 }
 

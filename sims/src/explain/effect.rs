@@ -59,7 +59,7 @@ impl Counts {
 }
 
 impl Effect {
-    pub(super) fn of(timeline: &Timeline, running: &BTreeSet<u32>, question: &Question) -> Self {
+    pub(super) fn new(timeline: &Timeline, running: &BTreeSet<u32>, question: &Question) -> Self {
         let symptom = question.target_symptom();
         let outcome = timeline.outcome();
         let split = split_brain(timeline) > 0;

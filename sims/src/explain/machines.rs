@@ -217,13 +217,13 @@ mod tests {
         }
     }
 
-    fn of(files: &[File]) -> Setup {
+    fn setup_from(files: &[File]) -> Setup {
         Setup::from_files(files, Implementation::Corosync3_1_7).expect("a cluster")
     }
 
     #[test]
     fn a_single_file_applies_to_all_machines() {
-        let setup = of(&[file("corosync.conf", REPORT)]);
+        let setup = setup_from(&[file("corosync.conf", REPORT)]);
         assert_eq!(setup.machines.len(), 3);
         assert!(
             setup
@@ -242,11 +242,11 @@ mod tests {
             )
         };
         let (second, third) = (other("192.168.56.3"), other("192.168.56.4"));
-        let setup = of(&[file("x", &third), file("y", REPORT), file("z", &second)]);
+        let setup = setup_from(&[file("x", &third), file("y", REPORT), file("z", &second)]);
         assert_eq!(*setup.machines[&NodeId(3)].conf, *third);
         assert_eq!(*setup.machines[&NodeId(2)].conf, *second);
         let same = |port: u16| REPORT.replace("5405", &port.to_string());
-        let setup = of(&[
+        let setup = setup_from(&[
             file("terciary/corosync.conf", &same(1)),
             file("master1.conf", &same(2)),
             file("c", &same(3)),
@@ -266,21 +266,24 @@ mod tests {
         for (file, key) in files.iter_mut().zip([7, 7, 5]) {
             file.key = Some(key);
         }
-        let keys = of(&files).machines.into_values().map(|machine| machine.key);
+        let keys = setup_from(&files)
+            .machines
+            .into_values()
+            .map(|machine| machine.key);
         assert_eq!(keys.collect::<Vec<_>>(), [Some(1), Some(1), Some(0)]);
     }
 
     #[test]
     fn an_address_with_two_ids_is_one_machine() {
         let other = REPORT.replace("nodeid: 3", "nodeid: 7");
-        let setup = of(&[file("1.conf", REPORT), file("3.conf", &other)]);
+        let setup = setup_from(&[file("1.conf", REPORT), file("3.conf", &other)]);
         assert_eq!(setup.machines.len(), 3);
     }
 
     #[test]
     fn a_mistyped_address_is_still_a_machine() {
         let text = REPORT.replace("ring0_addr: 192.168.56.4", "ring0_addr: s192.168.56.4");
-        let setup = of(&[file("corosync.conf", &text)]);
+        let setup = setup_from(&[file("corosync.conf", &text)]);
         let third = &setup.machines[&NodeId(3)];
         assert_eq!(
             third.addresses,
@@ -296,7 +299,7 @@ mod tests {
                 .lines()
                 .find(|line| line.contains("ring0_addr") && line.ends_with('3'));
             let named = text.replace(second.expect("the second node"), "ring0_addr: master2");
-            let setup = of(&[file("corosync.conf", &named)]);
+            let setup = setup_from(&[file("corosync.conf", &named)]);
             let expected: IpAddr = address.parse().expect("an address");
             assert_eq!(setup.machines[&NodeId(2)].addresses, [expected]);
         }

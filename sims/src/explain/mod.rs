@@ -153,7 +153,7 @@ impl Question {
             .next()
             .expect("a machine")
             .implementation;
-        let token = Settings::of(setup.clone(), 0).timing.token();
+        let token = Settings::from_setup(setup.clone(), 0).timing.token();
         Self {
             is_knet: setup.is_knet(),
             setup,

@@ -36,7 +36,7 @@ impl Traffic {
 
     /// Returns the traffic of one kind.
     #[must_use]
-    pub fn of(&self, kind: Kind) -> Amount {
+    pub fn amount(&self, kind: Kind) -> Amount {
         let index = Kind::ALL.iter().position(|&known| known == kind);
         index.map_or(Amount::default(), |index| self.0[index])
     }

@@ -102,7 +102,7 @@ impl Scenario {
         };
         let setup = Setup::from_conf(&conf, options.implementation, &BTreeMap::new());
         let setup = setup.expect("the report's file describes machines");
-        let token = Settings::of(setup.clone(), 0).timing.token();
+        let token = Settings::from_setup(setup.clone(), 0).timing.token();
         let mut draft = Draft {
             implementation: options.implementation,
             two_node: options.two_node,
@@ -116,7 +116,7 @@ impl Scenario {
         let script = script.unwrap_or_else(|error| panic!("{}: script {error}", self.name));
         let expectations = Expectation::parse_all(&story.expect, token);
         Case {
-            settings: Settings::of(draft.setup, draft.rng.bits()),
+            settings: Settings::from_setup(draft.setup, draft.rng.bits()),
             script,
             repair: story.repair.map(|repair| Instant::ZERO + repair),
             until: Instant::ZERO + story.until,
@@ -168,7 +168,7 @@ impl Case {
         }
         run_until(&mut world, self.until);
         let (history, losses) = (world.history(), world.losses());
-        let timeline = Timeline::of(history, &losses, &self.settings, self.until);
+        let timeline = Timeline::new(history, &losses, &self.settings, self.until);
         let unmet = self
             .expectations
             .iter()

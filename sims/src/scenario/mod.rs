@@ -6,7 +6,7 @@
 //! use ringwright_sims::{Step, Implementation};
 //!
 //! let cut = scenario::find("s03-cut").unwrap();
-//! let run = cut.case(7, &Options::of(Implementation::Corosync2_4_3)).run::<Step>().unwrap();
+//! let run = cut.case(7, &Options::new(Implementation::Corosync2_4_3)).run::<Step>().unwrap();
 //! assert_eq!(run.unmet, Vec::<String>::new());
 //! assert_eq!(run.outcome.to_string(), "1:{1,2,3}Q 2:{1,2,3}Q 3:{1,2,3}Q");
 //! ```
@@ -57,7 +57,7 @@ pub struct Options {
 impl Options {
     /// Uses the report's file with an implementation.
     #[must_use]
-    pub const fn of(implementation: Implementation) -> Self {
+    pub const fn new(implementation: Implementation) -> Self {
         let two_node = true;
         Self {
             implementation,

@@ -68,7 +68,7 @@ pub fn parse(text: &str) -> Result<Script, Error> {
         let line = line.split('#').next().unwrap_or_default();
         let mut offset = 0;
         for part in line.split(';') {
-            let mut words = Words::of(part);
+            let mut words = Words::new(part);
             let result = entry(&mut words, &mut script);
             result.map_err(|UnplacedError(expected, syntax)| Error {
                 line: number + 1,
@@ -113,7 +113,7 @@ fn entry(words: &mut Words<'_>, script: &mut Script) -> Result<(), UnplacedError
 
 /// Parses a verb and its arguments.
 fn verb(words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedError> {
-    let syntax = words.read(known(), VerbSyntax::of)?;
+    let syntax = words.read(known(), VerbSyntax::find)?;
     let verbs = arguments(syntax.name(), words).and_then(|verbs| {
         let is_over = words.is_empty();
         is_over.then_some(verbs).ok_or("the end of the verb".into())

@@ -19,7 +19,7 @@ impl VerbSyntax {
     }
 
     /// Returns the syntax of a verb.
-    pub(super) fn of(name: &str) -> Option<&'static Self> {
+    pub(super) fn find(name: &str) -> Option<&'static Self> {
         VERBS.iter().find(|syntax| syntax.name() == name)
     }
 }

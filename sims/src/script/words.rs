@@ -16,7 +16,7 @@ pub(super) struct Words<'a> {
 pub(super) type Expected = &'static str;
 
 impl<'a> Words<'a> {
-    pub(super) fn of(line: &'a str) -> Self {
+    pub(super) fn new(line: &'a str) -> Self {
         Self { line, rest: line }
     }
 

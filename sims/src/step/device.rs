@@ -59,7 +59,7 @@ struct Client {
 
 impl Server {
     /// Returns the server named in the first file with a device.
-    pub(super) fn of(setup: &Setup) -> Option<Self> {
+    pub(super) fn from_setup(setup: &Setup) -> Option<Self> {
         // Parsing is too slow for every run of a sweep, and most files have no device.
         let may_have = |machine: &&Machine| machine.conf.contains("device");
         let machines = setup.machines.values().filter(may_have);

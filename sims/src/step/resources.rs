@@ -63,7 +63,7 @@ pub(super) enum Work {
 }
 
 impl Resources {
-    pub(super) fn of(nodes: Vec<NodeId>) -> Self {
+    pub(super) fn new(nodes: Vec<NodeId>) -> Self {
         let executor = |node| (node, Executor::default());
         Self {
             executors: nodes.into_iter().map(executor).collect(),

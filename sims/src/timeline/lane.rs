@@ -8,7 +8,7 @@ use crate::history::{History, Record, RecordKind};
 use crate::implementation::Implementation;
 use crate::settings::Settings;
 
-pub(super) fn of(history: &History, settings: &Settings, node: NodeId, until: Micros) -> Lane {
+pub(super) fn build(history: &History, settings: &Settings, node: NodeId, until: Micros) -> Lane {
     let machine = settings.setup.as_ref().map(|setup| &setup.machines[&node]);
     let lane = Lane {
         node: node.0,

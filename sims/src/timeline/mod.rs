@@ -142,11 +142,11 @@ fn micros(at: Instant) -> Micros {
 impl Timeline {
     /// Builds the timeline of a run that ended at `until`.
     #[must_use]
-    pub fn of(history: &History, losses: &Losses, settings: &Settings, until: Instant) -> Self {
+    pub fn new(history: &History, losses: &Losses, settings: &Settings, until: Instant) -> Self {
         let until = micros(until);
         let ids = settings.ids().into_iter();
         let mut lanes: Vec<Lane> = ids
-            .map(|node| lane::of(history, settings, node, until))
+            .map(|node| lane::build(history, settings, node, until))
             .collect();
         floating::place(&mut lanes);
         let faults = history.applied.iter().map(|applied| Fault {
@@ -194,7 +194,10 @@ impl Timeline {
     pub fn view(&self, node: u32, at: Micros) -> Option<View> {
         let lane = self.lanes.iter().find(|lane| lane.node == node)?;
         let next = lane.spans.partition_point(|span| span.to <= at);
-        lane.spans.get(next).or(lane.spans.last()).map(View::of)
+        lane.spans
+            .get(next)
+            .or(lane.spans.last())
+            .map(View::from_span)
     }
 
     /// Returns the output of all nodes' tools at a time.

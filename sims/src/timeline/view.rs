@@ -43,7 +43,7 @@ impl fmt::Display for ViewError {
 impl std::error::Error for ViewError {}
 
 impl View {
-    pub(super) fn of(span: &Span) -> Self {
+    pub(super) fn from_span(span: &Span) -> Self {
         match &span.state {
             State::Off => Self::Off,
             State::Dead { .. } => Self::Dead,

@@ -74,7 +74,7 @@ fn an_isolated_node_releases_its_address() {
 fn a_paused_member_costs_no_knet_node_its_lease() {
     let conf = crate::links::conf(&["10.0.0"], "  token: 1000\n");
     let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new()).unwrap();
-    let mut c = Cluster::<Step>::started(Settings::of(setup, 7).with_resources());
+    let mut c = Cluster::<Step>::started(Settings::from_setup(setup, 7).with_resources());
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     c.change(2, configuration(&[], ADDRESS)).unwrap();
     c.until("placed", |c| {

@@ -52,7 +52,7 @@ fn set_work(c: &mut Cluster, longest: Duration) {
 }
 
 impl Story {
-    fn of(seed: u64, troubles: BTreeSet<Trouble>) -> (Self, Cluster) {
+    fn start(seed: u64, troubles: BTreeSet<Trouble>) -> (Self, Cluster) {
         let mut rng = Rng::new(seed);
         let count = if rng.below(4) == 0 { 5 } else { 3 };
         let mut settings = settings(count, seed ^ 0x5eed);
@@ -378,7 +378,7 @@ fn troubles_of(seed: u64) -> BTreeSet<Trouble> {
 
 /// Runs a schedule and checks it.
 fn run(seed: u64, troubles: BTreeSet<Trouble>) -> (Story, Cluster) {
-    let (mut story, mut cluster) = Story::of(seed, troubles);
+    let (mut story, mut cluster) = Story::start(seed, troubles);
     story.run(&mut cluster);
     story.judge(seed, &mut cluster);
     (story, cluster)
@@ -442,7 +442,7 @@ fn no_healthy_node_is_fenced_at_random() {
 #[test]
 fn an_announcement_after_a_release_is_detected() {
     let is_noticed = |seed| {
-        let (mut story, mut cluster) = Story::of(seed, [Trouble::LateAnnouncements].into());
+        let (mut story, mut cluster) = Story::start(seed, [Trouble::LateAnnouncements].into());
         story.run(&mut cluster);
         !cluster.world().environment().address_conflicts.is_empty()
     };

@@ -93,7 +93,7 @@ fn control() -> Control {
 }
 
 fn configuration() -> Configuration {
-    Configuration::of(control())
+    Configuration::new(control())
 }
 
 fn nodes() -> Result<Nodes, CommandError> {

@@ -143,7 +143,7 @@ mod tests {
     fn drawn_findings_fit_the_width() {
         let report = include_str!("../../../config/tests/data/report.conf");
         let sources = [report.to_owned()];
-        let cluster = Cluster::of([ringwright_config::parse("report.conf", report)]);
+        let cluster = Cluster::new([ringwright_config::parse("report.conf", report)]);
         let findings = lint(&cluster);
         let found = Checked {
             cluster,

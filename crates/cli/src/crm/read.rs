@@ -72,7 +72,7 @@ impl Reader<'_> {
         if let Some(xml) = text.strip_prefix("xml ") {
             return self.xml(xml);
         }
-        let mut words = Words::of(text)?;
+        let mut words = Words::parse(text)?;
         let kind = words.expect_word("a statement")?;
         let words = &mut words;
         match kind.as_str() {

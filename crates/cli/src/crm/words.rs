@@ -47,7 +47,7 @@ pub(crate) struct Words {
 
 impl Words {
     /// Splits at spaces outside of quotation marks, which are removed.
-    pub(crate) fn of(text: &str) -> Result<Self, Failure> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
         let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
         let mut letters = text.chars().peekable();
         while let Some(letter) = letters.next() {

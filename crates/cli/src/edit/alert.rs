@@ -153,7 +153,7 @@ pub(crate) fn create(cib: &mut Cib, of: Option<&str>, given: &Words, force: bool
     if given.get(key).is_none_or(str::is_empty) {
         return refuse(format!("expected {key}=…"));
     }
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let id = match (given.get("id"), of) {
         (Some(id), _) => ids.take(id).map(|()| id.to_owned())?,
         (None, Some(alert)) => ids.fresh(&format!("{alert}-recipient")),
@@ -184,7 +184,7 @@ pub(crate) fn update(
     if given.get(kind.key()) == Some("") {
         return refuse(format!("`{}=` needs a value", kind.key()));
     }
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     given.put(find(cib, kind, id)?, &mut ids);
     all(cib)
         .iter()

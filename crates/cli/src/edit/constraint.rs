@@ -61,7 +61,7 @@ pub(super) fn add(
             "`{id}` is equivalent: run `ringwright constraint delete {id}` first, or add another one with --force"
         ));
     }
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let (attrs, sets) = parts(&mut made);
     for (name, value) in options {
         attrs.set(name, value);

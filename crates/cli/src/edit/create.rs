@@ -255,7 +255,7 @@ pub(crate) fn create(cib: &mut Cib, wanted: &Create, described: Option<&MetaData
     }
     // Actions of fence agents are not operations of a resource.
     let described = described.filter(|_| !wanted.agent.is_device());
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     ids.take(&wanted.id)?;
     let primitive = primitive(wanted, described, &mut ids)?;
     if let Some(place) = &wanted.group {

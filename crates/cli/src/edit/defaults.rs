@@ -58,7 +58,7 @@ fn apply(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair
         ["set", "create", words @ ..] => create(cib, of, words),
         ["set", "update", id, words @ ..] => {
             let given = after_meta(words)?;
-            let mut ids = Ids::of(cib);
+            let mut ids = Ids::new(cib);
             let mut sets = of.sets(cib).iter_mut();
             let Some(set) = sets.find(|set| set.attrs.id() == *id) else {
                 return refuse(unknown(of, id));
@@ -85,7 +85,7 @@ fn apply(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair
             let words = words.strip_prefix(&["update"]).unwrap_or(words);
             let given: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
             let given = pairs(&given)?;
-            let mut ids = Ids::of(cib);
+            let mut ids = Ids::new(cib);
             match &mut of.sets(cib)[..] {
                 [set] => update(set, &mut ids, &given),
                 [_, _, ..] if !given.is_empty() => {
@@ -138,7 +138,7 @@ fn create(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pai
         return refuse(format!("`{word}`: expected `meta` before the values"));
     }
     let given = after_meta(words)?;
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let mut set = NvSet::default();
     for (name, value) in &options_given {
         match name.as_str() {

@@ -35,7 +35,7 @@ impl<'a> ResourceMut<'a> {
     }
 }
 
-fn of(resource: &mut Resource) -> ResourceMut<'_> {
+fn as_resource_mut(resource: &mut Resource) -> ResourceMut<'_> {
     match resource {
         Resource::Primitive(p) => ResourceMut::Primitive(p),
         Resource::Group(g) => ResourceMut::Group(g),
@@ -53,7 +53,7 @@ pub(super) fn resource<'a>(cib: &'a mut Cib, id: &str) -> EditResult<ResourceMut
 
 fn within<'a>(resource: &'a mut Resource, id: &str) -> Option<ResourceMut<'a>> {
     if resource.attrs().id() == id {
-        return Some(of(resource));
+        return Some(as_resource_mut(resource));
     }
     match resource {
         Resource::Primitive(_) => None,
@@ -76,15 +76,15 @@ pub(super) fn ids(cib: &Cib) -> Vec<&str> {
 
 /// Returns all resources that have an agent.
 pub(crate) fn primitives(cib: &Cib) -> Vec<&Primitive> {
-    fn of(resource: &Resource) -> Vec<&Primitive> {
+    fn collect_primitives(resource: &Resource) -> Vec<&Primitive> {
         match resource {
             Resource::Primitive(it) => vec![it],
             Resource::Group(group) => group.members.iter().collect(),
-            Resource::Clone(clone) => of(&clone.child),
+            Resource::Clone(clone) => collect_primitives(&clone.child),
             Resource::Bundle(bundle) => bundle.primitive.iter().collect(),
         }
     }
-    cib.resources.iter().flat_map(of).collect()
+    cib.resources.iter().flat_map(collect_primitives).collect()
 }
 
 /// Checks that a resource exists.

@@ -38,7 +38,7 @@ pub(crate) fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> E
     let mut place = place.clone();
     for primitive in taken {
         let id = primitive.attrs.id().to_owned();
-        join(cib, &mut Ids::of(cib), &place, primitive)?;
+        join(cib, &mut Ids::new(cib), &place, primitive)?;
         if place.after.is_some() {
             place.after = Some(id);
         }
@@ -136,7 +136,7 @@ pub(crate) fn clone(cib: &mut Cib, id: &str, wanted: &CloneOptions) -> EditResul
         return refuse(format!("`{id}` is already cloned"));
     }
     // The ids include that of the resource itself, which the clone can't have.
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let child = match cib
         .resources
         .iter()

@@ -13,7 +13,7 @@ pub(super) struct Ids(BTreeSet<String>);
 
 impl Ids {
     /// Collects the ids of the configuration. The status may still name a resource that was just deleted.
-    pub(super) fn of(cib: &Cib) -> Self {
+    pub(super) fn new(cib: &Cib) -> Self {
         let configuration = Cib {
             status: Status::default(),
             ..cib.clone()

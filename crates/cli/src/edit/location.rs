@@ -79,7 +79,7 @@ fn add(
         }
         _ => true,
     });
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let mut made = Location::default();
     let id = match id {
         Some(id) => ids.take(id).map(|()| id.to_owned())?,
@@ -107,7 +107,7 @@ fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> Ed
         Some(options.remove(place).1)
     };
     let (id, discovery) = (own("constraint-id"), own("resource-discovery"));
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let id = match id {
         Some(id) => ids.take(&id).map(|()| id)?,
         None => ids.fresh(&format!("location-{name}")),
@@ -144,7 +144,7 @@ pub(crate) fn rule(cib: &mut Cib, words: &[&str], _: bool) -> EditResult {
     match words {
         ["add", id, words @ ..] => {
             let (options, words) = rule::options(words)?;
-            let made = rule::of_location(&mut Ids::of(cib), id, &options, words)?;
+            let made = rule::of_location(&mut Ids::new(cib), id, &options, words)?;
             let mut all = cib.constraints.iter_mut();
             let Some(Constraint::Location(location)) = all.find(|it| it.attrs().id() == *id) else {
                 return refuse(format!("no location constraint `{id}`"));

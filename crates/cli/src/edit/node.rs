@@ -31,7 +31,7 @@ pub(crate) fn switch(cib: &mut Cib, nodes: &[String], switch: Switch, on: bool) 
         return refuse("the configuration has no nodes");
     }
     nodes.iter().try_for_each(|name| find::node(cib, name))?;
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let all = nodes.is_empty();
     for node in &mut cib.nodes {
         let name = node.attrs.get("uname").unwrap_or_default().to_owned();
@@ -55,7 +55,7 @@ pub(crate) enum Values {
 
 /// Sets values of a node; an empty value removes one.
 pub(crate) fn set(cib: &mut Cib, name: &str, values: Values, pairs: &[Pair]) -> EditResult {
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let (sets, set) = sets_of(cib, name, values)?;
     let is_set = |wanted: &str| sets.iter().any(|set| set.get(wanted).is_some());
     let mut gone = pairs.iter().filter(|(_, value)| value.is_empty());

@@ -172,7 +172,7 @@ pub(crate) fn add(
     options: &[Pair],
     force: bool,
 ) -> EditResult {
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let primitive = primitive(cib, id)?;
     let mut new = new(id, name, options, None, &mut ids);
     let op = new.attrs.id().to_owned();

@@ -67,7 +67,7 @@ pub(crate) fn set(cib: &mut Cib, pairs: &[Pair], force: bool) -> EditResult {
         };
         result?;
     }
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let set = "cib-bootstrap-options";
     put_options(&mut cib.crm_config, &mut ids, set, pairs);
     Ok(())

@@ -81,7 +81,7 @@ pub(super) fn remove_references(cib: &mut Cib, id: &str, gone: &mut Vec<String>)
 /// Disables a resource on all nodes, or enables it again.
 pub(crate) fn set_disabled(cib: &mut Cib, id: &str, disabled: bool) -> EditResult {
     find::check_exists(cib, id)?;
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let value = disabled.then_some("Stopped");
     let mut concerned = vec![id.to_owned()];
     if !disabled {
@@ -113,7 +113,7 @@ pub(crate) fn target_role(cib: &mut Cib, id: &str) -> EditResult<String> {
 pub(crate) fn set_meta(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     find::check_exists(cib, id)?;
     meta::check(pairs)?;
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let sets = find::resource(cib, id)?.meta();
     put_all(sets, &mut ids, &format!("{id}-meta_attributes"), pairs);
     Ok(())
@@ -122,7 +122,7 @@ pub(crate) fn set_meta(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
 /// Sets whether the cluster manages `id` and its members. `monitor` also enables or disables their monitors.
 pub(crate) fn set_managed(cib: &mut Cib, id: &str, managed: bool, monitor: bool) -> EditResult {
     find::check_exists(cib, id)?;
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let mut concerned: Vec<String> = inside(cib, id).into_iter().map(str::to_owned).collect();
     if managed {
         // Its group or clone may also be unmanaged.
@@ -158,7 +158,7 @@ pub(crate) fn set_managed(cib: &mut Cib, id: &str, managed: bool, monitor: bool)
 
 /// Sets the capacities that a resource needs; an empty value removes one.
 pub(crate) fn set_utilization(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let find::ResourceMut::Primitive(primitive) = find::resource(cib, id)? else {
         return refuse(format!(
             "`{id}` has no utilization itself: name one of its members"
@@ -185,7 +185,7 @@ pub(crate) fn update(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
         }
         _ => {}
     }
-    let mut ids = Ids::of(cib);
+    let mut ids = Ids::new(cib);
     let Some(params) = find::resource(cib, id)?.params() else {
         return refuse(format!("`{id}` is a bundle: it has no parameters"));
     };

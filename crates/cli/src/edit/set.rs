@@ -49,7 +49,7 @@ fn set(cib: &Cib, words: &[&str], known: &[&str]) -> EditResult<ResourceSet> {
             return refuse(format!("`{id}` is in the set twice"));
         }
     }
-    let mut set = ResourceSet::of(members);
+    let mut set = ResourceSet::new(members);
     for (name, value) in &options {
         let value = match name.as_str() {
             "role" => role(value)?,

@@ -42,7 +42,7 @@ impl Change {
 
 /// Creates a tag.
 pub(crate) fn create(cib: &mut Cib, id: &str, members: &[String]) -> EditResult {
-    Ids::of(cib).take(id)?;
+    Ids::new(cib).take(id)?;
     check_new(cib, members)?;
     let mut attrs = Attrs::default();
     attrs.set("id", id);

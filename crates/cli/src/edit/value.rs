@@ -64,7 +64,7 @@ impl ValueLocation<'_> {
         if matches!(self.owner, Owner::Cluster) && !value.is_empty() {
             property::check(self.name, value, true)?;
         }
-        let mut ids = Ids::of(cib);
+        let mut ids = Ids::new(cib);
         let (sets, first) = self.sets(cib)?;
         let Some(id) = self.set else {
             put(sets, &mut ids, &first, self.name, Some(value));

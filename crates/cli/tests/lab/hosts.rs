@@ -19,7 +19,7 @@ pub(crate) enum Kind {
 
 impl Kind {
     /// Parses `C` or `R`.
-    pub(crate) fn of(letter: char) -> Self {
+    pub(crate) fn from_letter(letter: char) -> Self {
         match letter {
             'C' => Self::Corosync,
             'R' => Self::Ringwright,
@@ -39,7 +39,7 @@ impl Lab {
     pub(crate) fn up(name: &str, kinds: &str) -> Self {
         let lab = Self {
             name: format!("rw{name}"),
-            kinds: kinds.chars().map(Kind::of).collect(),
+            kinds: kinds.chars().map(Kind::from_letter).collect(),
         };
         lab.run(&["down"]);
         lab.must(&["up", &lab.kinds.len().to_string()]);

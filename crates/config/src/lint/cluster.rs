@@ -42,7 +42,7 @@ pub struct Host {
 impl Cluster {
     /// Creates a cluster from its files.
     #[must_use]
-    pub fn of(files: impl IntoIterator<Item = Parsed>) -> Self {
+    pub fn new(files: impl IntoIterator<Item = Parsed>) -> Self {
         Self {
             files: files.into_iter().collect(),
             ..Self::default()

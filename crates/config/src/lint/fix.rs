@@ -41,7 +41,7 @@ pub fn fix(
     key: Option<KeyFile>,
     wanted: impl Fn(&Rule) -> bool,
 ) -> Fixed {
-    let read = |bytes: &[u8]| Cluster::of([crate::parse(name, bytes)]).with_keys(vec![key]);
+    let read = |bytes: &[u8]| Cluster::new([crate::parse(name, bytes)]).with_keys(vec![key]);
     let mut fixed = Fixed {
         bytes: bytes.to_vec(),
         findings: Vec::new(),

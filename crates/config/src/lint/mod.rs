@@ -11,7 +11,7 @@
 //!     format!("totem {{\nversion: 2\nsecauth: on\ninterface {{\nmcastport: {port}\n}}\n}}\n")
 //! };
 //! let files = [("a.conf", 5405), ("b.conf", 5406)];
-//! let cluster = Cluster::of(files.map(|(name, port)| ringwright_config::parse(name, file(port))));
+//! let cluster = Cluster::new(files.map(|(name, port)| ringwright_config::parse(name, file(port))));
 //! let found = lint(&cluster);
 //! let differs = found.iter().find(|found| found.rule.name == "port-differs").expect("a finding");
 //! assert_eq!(differs.message, "`mcastport` differs: 5406 in b.conf, 5405 in a.conf");
@@ -52,7 +52,7 @@ pub fn rule(name: &str) -> Option<&'static Rule> {
 pub fn lint(cluster: &Cluster) -> Vec<Finding> {
     let mut findings = Vec::new();
     for rule in RULES.iter().copied().flatten() {
-        let mut found = Findings::of(rule);
+        let mut found = Findings::new(rule);
         match rule.check {
             Check::Parser => add_diagnostics(cluster, &mut found),
             Check::Cluster(check) => check(cluster, &mut found),

@@ -106,7 +106,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    pub(super) fn of(rule: &'static Rule) -> Self {
+    pub(super) fn new(rule: &'static Rule) -> Self {
         Self {
             rule,
             findings: Vec::new(),

@@ -398,7 +398,7 @@ fn changes<'a>(
 /// Returns every primitive with its agent, in document order.
 fn configured(resources: &[ringwright_placement::cib::Resource]) -> Vec<(String, String)> {
     use ringwright_placement::cib::{Primitive, Resource};
-    fn of(primitive: &Primitive) -> (String, String) {
+    fn id_and_agent(primitive: &Primitive) -> (String, String) {
         let parts = ["class", "provider", "type"].map(|name| primitive.attrs.get(name));
         let parts: Vec<_> = parts.into_iter().flatten().collect();
         (primitive.attrs.id().to_owned(), parts.join(":"))
@@ -406,12 +406,12 @@ fn configured(resources: &[ringwright_placement::cib::Resource]) -> Vec<(String,
     let mut list = Vec::new();
     for resource in resources {
         match resource {
-            Resource::Primitive(primitive) => list.push(of(primitive)),
-            Resource::Group(group) => list.extend(group.members.iter().map(of)),
+            Resource::Primitive(primitive) => list.push(id_and_agent(primitive)),
+            Resource::Group(group) => list.extend(group.members.iter().map(id_and_agent)),
             Resource::Clone(clone) => {
                 list.extend(configured(std::slice::from_ref(&*clone.child)));
             }
-            Resource::Bundle(bundle) => list.extend(bundle.primitive.iter().map(of)),
+            Resource::Bundle(bundle) => list.extend(bundle.primitive.iter().map(id_and_agent)),
         }
     }
     list

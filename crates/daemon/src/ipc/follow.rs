@@ -130,7 +130,7 @@ impl Hub {
 
     /// Reports a vote count.
     async fn on_votes(&self, quorate: bool) {
-        let votes = self.daemon.handle.query(Votes::of).await;
+        let votes = self.daemon.handle.query(Votes::new).await;
         let mut view = self.view.borrow_mut();
         view.quorate = quorate;
         view.votes = votes.unwrap_or_default();

@@ -24,7 +24,7 @@ pub(super) struct Votes {
 }
 
 impl Votes {
-    pub(super) fn of(node: &Node) -> Self {
+    pub(super) fn new(node: &Node) -> Self {
         let Some(quorum) = node.engine().quorum() else {
             return Self::default();
         };

@@ -35,7 +35,7 @@ fn play(path: &Path) -> Outcome {
 struct State(Vec<String>);
 
 impl State {
-    fn of(node: &Core) -> Self {
+    fn new(node: &Core) -> Self {
         let maps = [node.cmap(), node.cmap_stats()];
         let keys = maps
             .iter()
@@ -72,14 +72,14 @@ async fn a_replay_reaches_the_recorded_state() {
         drop(far);
         assert!(matches!(three.leave().await, Ended::Left));
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let shown = one.query(State::of).await.unwrap();
+        let shown = one.query(State::new).await.unwrap();
         drop(session);
         assert!(matches!(one.leave().await, Ended::Left));
 
         let mut seen = false;
         let outcome = replay(&parts(&path).unwrap(), |step| {
             if let (ReplayEvent::Input(_), Some(node)) = (step.event, step.node) {
-                seen |= State::of(node) == shown;
+                seen |= State::new(node) == shown;
             }
         });
         assert!(seen, "no replayed state is {shown:?}");

@@ -124,7 +124,7 @@ impl Options {
 }
 
 /// Returns the runs for one table row and implementation.
-fn of(
+fn runs_for(
     runs: &[Run],
     nodes: u32,
     disturbance: Disturbance,
@@ -165,7 +165,10 @@ fn print(options: &Options, runs: &[Run]) -> Result<(), Failure> {
         for disturbance in options.disturbances() {
             let mut row = vec![disturbance.name(), nodes.to_string()];
             for &implementation in &options.sweep.implementations {
-                row.extend(shown(options, of(runs, nodes, disturbance, implementation)));
+                row.extend(shown(
+                    options,
+                    runs_for(runs, nodes, disturbance, implementation),
+                ));
             }
             table.row(row);
         }
@@ -181,8 +184,8 @@ fn shown<'a>(
     seen: impl Iterator<Item = &'a StabilityResult> + Clone,
 ) -> Vec<String> {
     let count = seen.clone().count();
-    let changes = Sample::of(seen.clone().map(|seen| per_hour(options, seen.changes)));
-    let exclusions = Sample::of(seen.clone().map(|seen| per_hour(options, seen.exclusions)));
+    let changes = Sample::new(seen.clone().map(|seen| per_hour(options, seen.changes)));
+    let exclusions = Sample::new(seen.clone().map(|seen| per_hour(options, seen.exclusions)));
     let (Some(changes), Some(exclusions)) = (changes, exclusions) else {
         return vec![
             "no ring".into(),
@@ -205,8 +208,8 @@ fn picture(options: &Options, runs: &[Run]) -> Chart {
     let panel = |&nodes: &u32| {
         let points = |&implementation: &Implementation| {
             let point = |&loss: &u32| {
-                let seen = of(runs, nodes, Disturbance::Loss(loss), implementation);
-                let sample = Sample::of(seen.map(|seen| per_hour(options, seen.changes)))?;
+                let seen = runs_for(runs, nodes, Disturbance::Loss(loss), implementation);
+                let sample = Sample::new(seen.map(|seen| per_hour(options, seen.changes)))?;
                 Some(Point {
                     median: sample.mean(),
                     ..sample.point(f64::from(loss) / 10.0)

@@ -8,7 +8,7 @@ pub(crate) struct Sample(Vec<f64>);
 
 impl Sample {
     /// Returns `None` if there are no values.
-    pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
+    pub(crate) fn new(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut values: Vec<f64> = values.into_iter().collect();
         values.sort_by(f64::total_cmp);
         (!values.is_empty()).then_some(Self(values))
@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn median_of_even_count_is_midpoint() {
-        let of = |values: &[f64]| Sample::of(values.iter().copied()).map(|sample| sample.median());
+        let of = |values: &[f64]| Sample::new(values.iter().copied()).map(|sample| sample.median());
         assert_eq!(of(&[3.0, 1.0, 2.0]), Some(2.0));
         assert_eq!(of(&[4.0, 1.0, 2.0, 3.0]), Some(2.5));
         assert_eq!(of(&[]), None);

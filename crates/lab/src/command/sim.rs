@@ -208,10 +208,10 @@ impl Sim {
                     html: run.html,
                     svg: run.svg,
                 };
-                sim::run(&Subject::of(&run.cluster.into())?, run.seed, &output)
+                sim::run(&Subject::from_args(&run.cluster.into())?, run.seed, &output)
             }
             Action::Sweep(sweep) => sim::sweep(&sim::Options {
-                subject: Subject::of(&sweep.cluster.into())?,
+                subject: Subject::from_args(&sweep.cluster.into())?,
                 seeds: sweep.seeds,
                 at: sweep
                     .at

@@ -88,7 +88,7 @@ impl Capture {
         let input: Box<dyn Read> = Box::new(io::Cursor::new(magic).chain(input));
         let reader = PcapReader::new(input)
             .map_err(|error| fail(format!("not a pcap file: {}", describe(&error))))?;
-        let packets = Packets::of(reader.header().datalink).map_err(fail)?;
+        let packets = Packets::new(reader.header().datalink).map_err(fail)?;
         Ok(Self {
             name,
             reader,

@@ -25,7 +25,7 @@ pub(crate) struct Hop {
 }
 
 impl Hop {
-    pub(super) fn of(link: Option<&LinkSlice<'_>>) -> Self {
+    pub(super) fn new(link: Option<&LinkSlice<'_>>) -> Self {
         match link {
             Some(LinkSlice::Ethernet2(frame)) => Self {
                 from: Some(Mac(frame.source())),
@@ -54,7 +54,7 @@ pub(crate) struct Arp {
 }
 
 impl Arp {
-    pub(super) fn of(arp: &ArpPacketSlice<'_>, link: Hop) -> Option<Self> {
+    pub(super) fn new(arp: &ArpPacketSlice<'_>, link: Hop) -> Option<Self> {
         let address = |bytes: &[u8]| <[u8; 4]>::try_from(bytes).ok().map(Ipv4Addr::from);
         Some(Self {
             reply: match arp.operation() {

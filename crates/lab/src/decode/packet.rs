@@ -48,7 +48,7 @@ pub(super) struct Packets {
 }
 
 impl Packets {
-    pub(super) fn of(link: DataLink) -> Result<Self, String> {
+    pub(super) fn new(link: DataLink) -> Result<Self, String> {
         let link = match link {
             DataLink::ETHERNET => Link::Ethernet,
             DataLink::LINUX_SLL => Link::LinuxSll,
@@ -70,7 +70,7 @@ impl Packets {
     /// Parses the next frame; fails if its headers are inconsistent.
     pub(super) fn push(&mut self, time: Duration, frame: &[u8]) -> Result<Content, String> {
         let sliced = self.link.slice(frame)?;
-        let link = Hop::of(sliced.link.as_ref());
+        let link = Hop::new(sliced.link.as_ref());
         let (from, to, fragment, number) = match &sliced.net {
             Some(NetSlice::Ipv4(ip)) => (
                 IpAddr::from(ip.header().source_addr()),
@@ -85,7 +85,7 @@ impl Packets {
                 ip.payload().ip_number,
             ),
             Some(NetSlice::Arp(arp)) => {
-                return Ok(Arp::of(arp, link).map_or(Content::Other, Content::Arp));
+                return Ok(Arp::new(arp, link).map_or(Content::Other, Content::Arp));
             }
             None => return Ok(Content::Other),
         };

@@ -71,12 +71,12 @@ impl Decoder {
                     None => (Type::Malformed, error.to_string()),
                 };
                 let fields = Fields::new(label).with_if(false, "bytes", datagram.payload.len());
-                return Record::of(datagram, kind, fields, None);
+                return Record::new(datagram, kind, fields, None);
             }
         };
         let Frame::Mcast(mcast) = &frame else {
             let fields = frame::fields(&frame);
-            return Record::of(datagram, Type::of(&frame), fields, Some(frame));
+            return Record::new(datagram, Type::from_frame(&frame), fields, Some(frame));
         };
         let contents = self.streams.read(mcast);
         let (kind, mut fields) = (Type::Mcast, contents.fields);
@@ -87,7 +87,7 @@ impl Decoder {
                 Type::Malformed
             }
         };
-        let mut record = Record::of(datagram, kind, fields, Some(frame));
+        let mut record = Record::new(datagram, kind, fields, Some(frame));
         record.rings.extend(contents.inner.map(|(ring, _)| ring));
         record.messages = contents.new;
         record
@@ -113,13 +113,13 @@ impl Decoder {
         let fields = fields.with("bytes", datagram.payload.len());
         Some(Record {
             node: datagram.carrier.map(|carrier| carrier.node),
-            ..Record::of(datagram, kind, fields, None)
+            ..Record::new(datagram, kind, fields, None)
         })
     }
 }
 
 impl Type {
-    fn of(frame: &Frame) -> Self {
+    fn from_frame(frame: &Frame) -> Self {
         match frame {
             Frame::Token(_) => Self::Token,
             Frame::Mcast(_) => Self::Mcast,
@@ -160,7 +160,7 @@ impl Type {
 }
 
 impl Record {
-    fn of(datagram: Datagram, kind: Type, fields: Fields, frame: Option<Frame>) -> Self {
+    fn new(datagram: Datagram, kind: Type, fields: Fields, frame: Option<Frame>) -> Self {
         Self {
             node: frame.as_ref().map(frame::sender),
             rings: frame.as_ref().and_then(frame::ring).into_iter().collect(),

@@ -61,7 +61,7 @@ mod tests {
     /// Returns a message of `len` bytes whose payload contains many frame starts.
     fn message(seq: u32, len: usize) -> Bytes {
         let merge = MergeDetect {
-            header: Header::of(NodeId(1)),
+            header: Header::new(NodeId(1)),
             system_from: NodeId(1),
             ring_id: RingId::new(NodeId(1), 8),
         };

@@ -117,7 +117,7 @@ impl Streams {
 
     fn complete(&mut self, ring: RingId, from: NodeId, payload: &Bytes) -> Vec<Contained> {
         match self.partial.entry(ring).or_default().push(from, payload) {
-            Ok(messages) => messages.iter().map(Contained::of).collect(),
+            Ok(messages) => messages.iter().map(Contained::decode).collect(),
             Err(Undeliverable::Malformed(error)) => vec![Contained::malformed(&error.to_string())],
             Err(error) => vec![Contained::malformed(&error.to_string())],
         }
@@ -132,7 +132,7 @@ impl Streams {
 }
 
 impl Contained {
-    fn of(message: &Bytes) -> Self {
+    fn decode(message: &Bytes) -> Self {
         match Message::decode(message) {
             Ok(message) => Self {
                 fields: message::fields(&message),

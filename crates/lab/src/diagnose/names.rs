@@ -20,7 +20,7 @@ struct Writer<'a> {
 }
 
 impl<'a> Writer<'a> {
-    fn of(pieces: &[&'a Piece], path: &'a Path) -> Self {
+    fn new(pieces: &[&'a Piece], path: &'a Path) -> Self {
         let logs = pieces.iter().filter_map(|piece| match &piece.content {
             Content::Log(entries) => Some(entries),
             _ => None,
@@ -130,7 +130,7 @@ pub(super) fn drop_shared(input: &mut Input) {
         }
         let writers = files
             .iter()
-            .map(|(file, pieces)| Writer::of(pieces, &input.files[*file]));
+            .map(|(file, pieces)| Writer::new(pieces, &input.files[*file]));
         let writers: Vec<Writer<'_>> = writers.collect();
         let mut pairs = writers
             .iter()

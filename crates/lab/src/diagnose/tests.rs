@@ -89,7 +89,7 @@ fn assert_same_answers(change: impl Fn(&Path, &str) -> Vec<String>) {
                 input.text(format!("{copy}/{name}").into(), text);
             }
         }
-        let found = answers(input, &Cluster::of(confs));
+        let found = answers(input, &Cluster::new(confs));
         if !first(&found).starts_with(wanted) {
             wrong.push(format!("{}: {}", dir.display(), first(&found)));
         }
@@ -236,7 +236,7 @@ fn truncated_output_shows_no_missing_node() {
 #[test]
 fn configuration_without_nodelist_excludes_no_node() {
     let file = "totem {\nversion: 2\ninterface {\nbindnetaddr: 192.168.56.0\nmcastaddr: 239.255.1.1\nmcastport: 5405\n}\n}\n";
-    let cluster = || Cluster::of([ringwright_config::parse("corosync.conf", file)]);
+    let cluster = || Cluster::new([ringwright_config::parse("corosync.conf", file)]);
     let answers_for = |text: &str| {
         let mut input = Input::default();
         input.text("all.txt".into(), text);

@@ -66,7 +66,7 @@ pub(super) fn facts(
     let mut capture = Capture::open(path, key.map(|(_, key)| key))?;
     let (_, addresses) = files::known(cluster);
     let mut reading = Reading {
-        links: Links::of(addresses),
+        links: Links::new(addresses),
         ..Reading::default()
     };
     while let Some(item) = capture.next()? {
@@ -85,7 +85,7 @@ impl Reading {
     fn item(&mut self, item: &Item) {
         match item {
             Item::Datagram(datagram) => {
-                let at = Mark::of(datagram);
+                let at = Mark::new(datagram);
                 self.end = at;
                 if let Ok(frame) = Frame::decode(&datagram.payload) {
                     self.record_frame(datagram, at, &frame);
@@ -117,7 +117,7 @@ impl Reading {
 
     fn record_frame(&mut self, datagram: &Datagram, at: Mark, frame: &Frame) {
         let (from, to) = (datagram.from, datagram.to);
-        let (node, info) = RingInfo::of(frame);
+        let (node, info) = RingInfo::from_frame(frame);
         for address in [from.ip(), to.ip()] {
             if address.is_loopback() {
                 self.loopback.entry(address).or_insert(at);
@@ -143,7 +143,7 @@ impl Reading {
     /// address is listed.
     fn signal(&mut self, signal: &Signal) {
         let datagram = &signal.datagram;
-        let (at, from, to) = (Mark::of(datagram), datagram.from, datagram.to);
+        let (at, from, to) = (Mark::new(datagram), datagram.from, datagram.to);
         self.end = at;
         self.links.record(signal);
         let node = datagram.carrier.map(|carrier| carrier.node);

@@ -470,7 +470,7 @@ impl FactKind {
 
 impl Mark {
     /// Returns the time and the frame of a captured datagram.
-    pub(super) fn of(datagram: &Datagram) -> Self {
+    pub(super) fn new(datagram: &Datagram) -> Self {
         Self {
             seconds: datagram.time.as_secs_f64(),
             number: datagram.frame,

@@ -106,7 +106,7 @@ impl Reading {
 
     fn received(&mut self, datagram: &bytes::Bytes) {
         if let (Ok(frame), Some(me)) = (Frame::decode(datagram), self.me) {
-            let (from, info) = RingInfo::of(&frame);
+            let (from, info) = RingInfo::from_frame(&frame);
             self.record(from, Some(me), info);
         }
     }
@@ -123,7 +123,7 @@ impl Reading {
                 let Ok(frame) = Frame::decode(bytes) else {
                     return;
                 };
-                let (from, info) = RingInfo::of(&frame);
+                let (from, info) = RingInfo::from_frame(&frame);
                 if from != me {
                     return; // a retransmission of another node's message
                 }

@@ -13,7 +13,7 @@ use crate::decode::PeerState;
 
 /// Returns the verdicts on all causes, in order.
 pub(super) fn judge(facts: &Facts) -> Vec<Verdict> {
-    let case = Case::of(facts);
+    let case = Case::new(facts);
     Cause::ALL
         .into_iter()
         .map(|cause| {
@@ -66,7 +66,7 @@ struct Case<'a> {
 }
 
 impl<'a> Case<'a> {
-    fn of(facts: &'a Facts) -> Self {
+    fn new(facts: &'a Facts) -> Self {
         let outside = facts.seen.iter().filter_map(|fact| match &fact.kind {
             FactKind::Outside { node, members } => Some((*node, members.as_slice())),
             _ => None,

@@ -21,9 +21,9 @@ pub(super) struct Links {
 
 impl Links {
     /// Starts with the addresses in the files.
-    pub(super) fn of(addresses: BTreeMap<IpAddr, NodeId>) -> Self {
+    pub(super) fn new(addresses: BTreeMap<IpAddr, NodeId>) -> Self {
         Self {
-            pings: Pings::of(addresses),
+            pings: Pings::new(addresses),
             ..Self::default()
         }
     }
@@ -32,7 +32,7 @@ impl Links {
         self.pings.record(signal);
         self.encrypted += u64::from(signal.kind == Kind::Encrypted);
         if let Some(carrier) = signal.datagram.carrier {
-            let at = Mark::of(&signal.datagram);
+            let at = Mark::new(&signal.datagram);
             let from = signal.datagram.from.ip();
             let host = self.crypto.entry(from).or_insert((BTreeSet::new(), at));
             host.0.insert(name(carrier.suite));

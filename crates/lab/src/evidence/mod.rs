@@ -46,12 +46,12 @@ pub(crate) fn of_capture(
     key: Option<&(PathBuf, Key)>,
     cluster: &Cluster,
 ) -> Result<Evidence, Failure> {
-    Ok(Evidence::of(capture::facts(path, key, cluster)?))
+    Ok(Evidence::new(capture::facts(path, key, cluster)?))
 }
 
 /// Evaluates a node's journal; `files` are its parts.
 pub(crate) fn of_journal(files: &[PathBuf], cluster: &Cluster) -> Result<Evidence, Failure> {
-    Ok(Evidence::of(journal::facts(files, cluster)?))
+    Ok(Evidence::new(journal::facts(files, cluster)?))
 }
 
 impl Evidence {
@@ -93,7 +93,7 @@ impl Evidence {
             .collect()
     }
 
-    fn of(facts: Facts) -> Self {
+    fn new(facts: Facts) -> Self {
         let verdicts = judge::judge(&facts);
         Self { facts, verdicts }
     }

@@ -49,7 +49,7 @@ pub(super) enum RingInfo {
 
 impl RingInfo {
     /// Returns a frame's sender and content.
-    pub(super) fn of(frame: &Frame) -> (NodeId, Self) {
+    pub(super) fn from_frame(frame: &Frame) -> (NodeId, Self) {
         match frame {
             Frame::Token(token) => {
                 let (ring, requests) = (token.ring_id, token.rtr.len() as u64);

@@ -54,7 +54,7 @@ fn question(
 ) -> Result<(Question, Nodes), Failure> {
     let setup = Setup::from_files(files, implementation)
         .map_err(|error| Failure::with_status(UNUSABLE, error))?;
-    let nodes = Nodes::of(&setup);
+    let nodes = Nodes::new(&setup);
     let symptom = args
         .symptom
         .as_deref()

@@ -19,7 +19,7 @@ pub(super) struct Named {
 pub(super) struct Nodes(pub(super) Vec<Named>);
 
 impl Nodes {
-    pub(super) fn of(setup: &Setup) -> Self {
+    pub(super) fn new(setup: &Setup) -> Self {
         let named = setup.machines.iter().map(|(node, machine)| Named {
             number: node.0,
             name: machine.hostname.clone(),

@@ -83,7 +83,7 @@ impl Subject {
             return Ok(case);
         }
         let (mut setup, listed) = self.setup()?;
-        let roles = Roles::of(listed, scenario.name)?;
+        let roles = Roles::new(listed, scenario.name)?;
         let known = if two_node {
             REPORT.to_owned()
         } else {
@@ -104,7 +104,7 @@ impl Subject {
         setup.files.extend(scenario_setup.files);
         let script = roles.script(&case.script);
         Self::validate(&setup, &script)?;
-        let settings = Settings::of(setup, case.settings.seed);
+        let settings = Settings::from_setup(setup, case.settings.seed);
         Ok(Case {
             parameters: case.parameters,
             repair: case.repair,
@@ -130,7 +130,7 @@ impl Subject {
                 "--until is before the last verb of the script",
             ));
         }
-        Ok(Case::new(Settings::of(setup, seed), script, until))
+        Ok(Case::new(Settings::from_setup(setup, seed), script, until))
     }
 
     /// Returns the machines, and their order in the common nodelist.
@@ -196,7 +196,7 @@ fn random<W: World>(seed: u64, nodes: Option<u32>) -> Result<Run, Unsupported> {
     let mut world = W::new(&plan.settings);
     let violation = run::run(&mut world, &plan).err();
     let (history, losses) = (world.history(), world.losses());
-    let timeline = Timeline::of(history, &losses, &plan.settings, world.now());
+    let timeline = Timeline::new(history, &losses, &plan.settings, world.now());
     Ok(Run {
         outcome: timeline.outcome(),
         seen: timeline.outcome(),

@@ -43,7 +43,7 @@ fn row(scenario: &'static Scenario) -> Row {
         |supports: fn(&ringwright_sims::Settings, &ringwright_sims::script::Script) -> bool| {
             let implementations = scenario.implementations.iter().copied();
             let runs = |implementation: &Implementation| {
-                let case = scenario.case(0, &Options::of(*implementation));
+                let case = scenario.case(0, &Options::new(*implementation));
                 supports(&case.settings, &case.script)
             };
             implementations.filter(runs).collect()

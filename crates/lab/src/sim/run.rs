@@ -34,7 +34,7 @@ pub(crate) struct RunOutput {
 
 /// Runs a seed and shows the result; the exit status tells whether it was as expected.
 pub(crate) fn run(subject: &Subject, seed: u64, output: &RunOutput) -> Outcome {
-    let report = Report::of(subject, seed)?;
+    let report = Report::simulate(subject, seed)?;
     let mut out = anstream::stdout().lock();
     if output.json {
         writeln!(out, "{}", serde_json::json!(report.run.timeline))?;
@@ -68,7 +68,7 @@ pub(super) struct Report {
 }
 
 impl Report {
-    pub(super) fn of(subject: &Subject, seed: u64) -> Result<Self, Failure> {
+    pub(super) fn simulate(subject: &Subject, seed: u64) -> Result<Self, Failure> {
         let case = subject.case(seed)?;
         let run = subject.run(seed)?;
         let drawn = case.iter().flat_map(|case| &case.parameters);

@@ -70,7 +70,7 @@ pub(crate) struct Subject {
 
 impl Subject {
     /// Reads the specified files, and rejects invalid combinations of options.
-    pub(crate) fn of(given: &SubjectArgs) -> Result<Self, Failure> {
+    pub(crate) fn from_args(given: &SubjectArgs) -> Result<Self, Failure> {
         let named = match (&given.name, &given.script) {
             (Some(name), None) => Some(name::find(name)?),
             (None, Some(_)) => None,

@@ -219,7 +219,7 @@ impl Part {
         }
         page.heading("One of each");
         for (outcome, tally) in outcomes.iter().take(TIMELINES_MAX) {
-            let report = super::run::Report::of(subject, tally.seed)?;
+            let report = super::run::Report::simulate(subject, tally.seed)?;
             let share = percent(tally.count, self.summary.runs);
             page.timeline(
                 &outcome.to_string(),

@@ -44,7 +44,7 @@ pub(crate) struct Verdict {
 }
 
 impl Verdict {
-    fn of(outcome: &Outcome) -> Self {
+    fn new(outcome: &Outcome) -> Self {
         let shown = outcome
             .0
             .values()
@@ -64,7 +64,7 @@ impl Verdict {
 /// Returns the verdicts over time.
 pub(crate) fn verdicts(timeline: &Timeline) -> Vec<(Stretch, Verdict)> {
     let parts =
-        stretches(timeline).map(|stretch| (stretch, Verdict::of(&timeline.outcome_at(stretch.0))));
+        stretches(timeline).map(|stretch| (stretch, Verdict::new(&timeline.outcome_at(stretch.0))));
     let mut verdicts = joined(parts);
     for ((from, to), verdict) in &mut verdicts {
         if *to - *from < GLANCE {

@@ -45,7 +45,7 @@ pub(super) async fn announce<F: Future<Output = bool>>(
     interval: Duration,
     wanted: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let Some(hardware) = Hardware::of(&place.name)? else {
+    let Some(hardware) = Hardware::look_up(&place.name)? else {
         return Ok(());
     };
     let socket = match ip {

@@ -153,7 +153,7 @@ async fn find<F: Future<Output = bool>>(
     conflicts: impl Fn(&Claim) -> bool,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let Some(hardware) = Hardware::of(&place.name)?.filter(|_| probes.count > 0) else {
+    let Some(hardware) = Hardware::look_up(&place.name)?.filter(|_| probes.count > 0) else {
         return Ok(());
     };
     // Another interface of this host may be on the same network and answer for it.

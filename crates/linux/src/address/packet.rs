@@ -25,7 +25,7 @@ pub(crate) struct Hardware {
 
 impl Hardware {
     /// Returns the address of the interface `link`; `None` if it has none or isn't Ethernet, where no announcements are needed.
-    pub(crate) fn of(link: &str) -> io::Result<Option<Self>> {
+    pub(crate) fn look_up(link: &str) -> io::Result<Option<Self>> {
         let addresses = getifaddrs()?.filter(|entry| entry.interface_name == link);
         let mut addresses = addresses.filter_map(|entry| entry.address?.as_link_addr().copied());
         Ok(addresses.find_map(|address| {
@@ -72,17 +72,17 @@ impl ArpSocket {
             let mut socket = bound(&hardware, Some(protocol))?;
             // Discard what other interfaces received before the bind.
             while socket.read(&mut [0; FRAME_BYTES]).is_ok() {}
-            Self::of(socket)
+            Self::new(socket)
         });
         opened.await.map_err(io::Error::other)?
     }
 
     /// Opens a socket that receives nothing, which takes no time.
     pub(crate) fn send_only(hardware: &Hardware) -> io::Result<Self> {
-        Self::of(bound(hardware, None)?)
+        Self::new(bound(hardware, None)?)
     }
 
-    fn of(socket: Socket) -> io::Result<Self> {
+    fn new(socket: Socket) -> io::Result<Self> {
         Ok(Self {
             _last: CloseInBackground(Some(socket.try_clone()?.into())),
             socket: UdpSocket::from_std(OwnedFd::from(socket).into())?,

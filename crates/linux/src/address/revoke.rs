@@ -42,7 +42,7 @@ pub(crate) struct Secret {
 
 impl Secret {
     /// Returns `None` if the members have no secret.
-    pub(crate) fn of(word: ClusterSecret) -> Option<Self> {
+    pub(crate) fn new(word: ClusterSecret) -> Option<Self> {
         let mut secret = Self {
             probe: [0; 10],
             echo: [0; 16],
@@ -76,7 +76,7 @@ pub(crate) async fn revoke(
         Ok((place, own))
     };
     let (place, own) = blocking(here).await.map_err(io::Error::other)?;
-    let Some(hardware) = Hardware::of(&place.name)? else {
+    let Some(hardware) = Hardware::look_up(&place.name)? else {
         return Err(io::ErrorKind::HostUnreachable.into());
     };
     let (arp, echo) = (ArpSocket::open(hardware).await?, Echo::open(own, host)?);
@@ -160,8 +160,8 @@ mod tests {
 
     #[test]
     fn secret_encoding() {
-        assert_eq!(Secret::of([0, 0]), None);
-        let secret = Secret::of([0x0807_0605_0403_0201, 0x100f_0e0d_0c0b_0a09]).unwrap();
+        assert_eq!(Secret::new([0, 0]), None);
+        let secret = Secret::new([0x0807_0605_0403_0201, 0x100f_0e0d_0c0b_0a09]).unwrap();
         assert_eq!(secret.probe, [0, 0, 0, 0, 1, 2, 3, 4, 5, 6]);
         assert_eq!(secret.echo[15], 16);
     }

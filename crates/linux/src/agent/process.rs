@@ -65,7 +65,7 @@ pub(crate) async fn run(mut command: Command, input: &[u8], limit: Duration) -> 
         Ok(child) => child,
         Err(error) => return finished(Termination::NotStarted(error), &stdout, &stderr),
     };
-    let mut group = Group::of(&child);
+    let mut group = Group::from_child(&child);
     let (out, err, into) = (child.stdout.take(), child.stderr.take(), child.stdin.take());
     let feed = async {
         if let Some(mut into) = into {
@@ -94,7 +94,7 @@ pub(crate) async fn run(mut command: Command, input: &[u8], limit: Duration) -> 
 /// Waits for the child, and kills its group on timeout.
 async fn wait(child: &mut Child, group: &Group, end: Instant) -> Termination {
     match timeout_at(end, child.wait()).await {
-        Ok(Ok(status)) => return of(status),
+        Ok(Ok(status)) => return to_termination(status),
         Ok(Err(error)) => return Termination::NotStarted(error),
         Err(_elapsed) => {}
     }
@@ -106,7 +106,7 @@ async fn wait(child: &mut Child, group: &Group, end: Instant) -> Termination {
     Termination::TimedOut
 }
 
-fn of(status: ExitStatus) -> Termination {
+fn to_termination(status: ExitStatus) -> Termination {
     match (status.code(), status.signal()) {
         // Exit statuses have eight bits.
         (Some(code), _) => Termination::Exited(u8::try_from(code).unwrap_or(u8::MAX)),
@@ -118,7 +118,7 @@ fn of(status: ExitStatus) -> Termination {
 struct Group(Option<Pid>);
 
 impl Group {
-    fn of(child: &Child) -> Self {
+    fn from_child(child: &Child) -> Self {
         let pid = child.id().and_then(|id| i32::try_from(id).ok());
         Self(pid.map(Pid::from_raw))
     }

@@ -63,7 +63,7 @@ mod tests {
     use super::*;
     use alloc::format;
 
-    fn of(target: &str, levels_xml: &str) -> Option<Vec<Vec<String>>> {
+    fn devices_by_level(target: &str, levels_xml: &str) -> Option<Vec<Vec<String>>> {
         let text = format!(
             "<cib validate-with=\"pacemaker-3.7\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\"><configuration><crm_config/>\
 <nodes><node id=\"1\" uname=\"n1\"><instance_attributes id=\"a\"><nvpair id=\"b\" name=\"rack\" value=\"7\"/></instance_attributes>\
@@ -81,11 +81,14 @@ mod tests {
             let level = |ids: &&[&str]| ids.iter().map(|id| String::from(*id)).collect();
             Some(levels.iter().map(level).collect::<Vec<Vec<String>>>())
         };
-        assert_eq!(of("n1", levels), expected(&[&["d1", "d2"], &["d3"]]));
-        assert_eq!(of("n2", levels), expected(&[&["p"]]));
-        assert_eq!(of("other", levels), None);
+        assert_eq!(
+            devices_by_level("n1", levels),
+            expected(&[&["d1", "d2"], &["d3"]])
+        );
+        assert_eq!(devices_by_level("n2", levels), expected(&[&["p"]]));
+        assert_eq!(devices_by_level("other", levels), None);
         let rack = "<fencing-level id=\"a\" target-attribute=\"rack\" target-value=\"7\" index=\"1\" devices=\"pdu\"/>";
-        assert_eq!(of("n1", rack), expected(&[&["pdu"]]));
-        assert_eq!(of("n2", rack), None);
+        assert_eq!(devices_by_level("n1", rack), expected(&[&["pdu"]]));
+        assert_eq!(devices_by_level("n2", rack), None);
     }
 }

@@ -83,7 +83,7 @@ impl Cluster<'_> {
         let existing = self.find_action(rsc, task, interval, node);
         let id = existing.unwrap_or_else(|| {
             let id = self.actions.push(Action {
-                task: task::of(task),
+                task: task::from_name(task),
                 interval_ms: interval,
                 rsc: Some(rsc),
                 node,

@@ -162,7 +162,7 @@ impl Cluster<'_> {
         interval: u32,
         node: NodeId,
     ) -> ActionId {
-        let key = (task::of(task), interval);
+        let key = (task::from_name(task), interval);
         let found = self.rscs[rsc].actions.iter().copied().find(|a| {
             let a = &self.actions[*a];
             a.node == Some(node) && a.cancel.as_ref() == Some(&key)

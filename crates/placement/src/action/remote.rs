@@ -29,7 +29,7 @@ enum Need {
 }
 
 impl Need {
-    fn of(task: &str) -> Self {
+    fn from_task(task: &str) -> Self {
         match task {
             "start" | "promote" => Self::Up,
             "stop" | "migrate_to" | "migrate_from" => Self::Stop,
@@ -103,7 +103,7 @@ impl Cluster<'_> {
         if failed {
             self.fence_node(node, "container failed");
         }
-        match Need::of(&self.actions[id].task) {
+        match Need::from_task(&self.actions[id].task) {
             Need::Up => {
                 self.start_first(container, id, OrderFlags::IMPLIES_THEN);
                 self.start_first(connection, id, OrderFlags::NONE);
@@ -123,7 +123,7 @@ impl Cluster<'_> {
 
     fn order_on_remote(&mut self, id: ActionId, node: NodeId, connection: RscId) {
         let state = self.connection_state(node, connection);
-        match Need::of(&self.actions[id].task) {
+        match Need::from_task(&self.actions[id].task) {
             Need::Up if state == Connection::Failed => {
                 self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
             }

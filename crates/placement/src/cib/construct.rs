@@ -35,7 +35,7 @@ pub(super) fn add(sets: &mut Vec<NvSet>, name: &str, value: &str) {
 
 impl NvSet {
     /// Creates a set of names and values.
-    pub fn of(pairs: &[(&str, &str)]) -> Self {
+    pub fn new(pairs: &[(&str, &str)]) -> Self {
         let pairs = pairs.iter();
         let pairs = pairs.map(|(name, value)| attrs(&[("name", name), ("value", value)]));
         Self {
@@ -364,7 +364,7 @@ impl Ticket {
 
 impl ResourceSet {
     /// Creates a set of resources in this order.
-    pub fn of<'a>(members: impl IntoIterator<Item = &'a str>) -> Self {
+    pub fn new<'a>(members: impl IntoIterator<Item = &'a str>) -> Self {
         Self {
             attrs: Attrs::default(),
             members: members.into_iter().map(Text::from).collect(),

@@ -33,7 +33,7 @@ enum Field {
 }
 
 impl Field {
-    fn of(name: &str) -> Self {
+    fn from_name(name: &str) -> Self {
         match name {
             "id" => Self::Id,
             "operation" => Self::Operation,
@@ -126,7 +126,7 @@ impl<'a> EntryReader<'a> {
             Some(seen) if seen.name == name => return seen.field,
             _ => {}
         }
-        let field = Field::of(name);
+        let field = Field::from_name(name);
         self.seen.truncate(index);
         self.seen.push(PreviousAttribute {
             name,

@@ -117,7 +117,7 @@ pub(crate) struct Duration {
 
 impl Duration {
     /// Reads the attributes `years` to `seconds` of a `duration` element.
-    pub(crate) fn of(e: &Attrs) -> Self {
+    pub(crate) fn from_attrs(e: &Attrs) -> Self {
         let n = |name: &str| e.get(name).map_or(0, leading_integer);
         let sum = |a: i64, b: i64| a.saturating_add(b);
         Self {

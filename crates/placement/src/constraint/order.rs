@@ -67,8 +67,8 @@ impl Cluster<'_> {
         }
         if let (Some(first), Some(then)) = (self.constraint_rsc(first), self.constraint_rsc(then)) {
             let tasks = (
-                task::of(first_attrs.get("action").unwrap_or("start")),
-                task::of(then_attrs.get("action").unwrap_or("start")),
+                task::from_name(first_attrs.get("action").unwrap_or("start")),
+                task::from_name(then_attrs.get("action").unwrap_or("start")),
             );
             self.order_pair(o, &(first, tasks.0), &(then, tasks.1), kind, symmetry);
         }
@@ -171,7 +171,7 @@ impl Cluster<'_> {
 
     fn order_within(&mut self, set: &ResourceSet, kind: OrderKind, symmetry: Symmetry) {
         let kind = kind_of(&set.attrs, Some(kind));
-        let action = task::of(set.attrs.get("action").unwrap_or("start"));
+        let action = task::from_name(set.attrs.get("action").unwrap_or("start"));
         let members = self.set_members(set);
         let flags = flags_of(kind, &action, symmetry);
         if kind == OrderKind::Serialize {
@@ -212,7 +212,7 @@ impl Cluster<'_> {
     ) {
         let inverse = symmetry == Symmetry::Inverse;
         let action = |set: &ResourceSet| {
-            let written = task::of(set.attrs.get("action").unwrap_or("start"));
+            let written = task::from_name(set.attrs.get("action").unwrap_or("start"));
             if inverse {
                 task::inverse(&written).map(Cow::Borrowed)
             } else {

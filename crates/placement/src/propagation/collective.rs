@@ -311,6 +311,6 @@ trait ToOwnedTask {
 
 impl ToOwnedTask for &str {
     fn to_owned_task(self) -> Cow<'static, str> {
-        task::of(self)
+        task::from_name(self)
     }
 }

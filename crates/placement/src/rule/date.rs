@@ -13,7 +13,7 @@ fn range(e: &DateExpression) -> (Option<i64>, Option<i64>) {
     let start = e.attrs.get("start").and_then(parse);
     let mut end = e.attrs.get("end").and_then(parse);
     if let (Some(start), None, Some(d)) = (start, end, &e.duration) {
-        end = Some(add(start, Duration::of(d)));
+        end = Some(add(start, Duration::from_attrs(d)));
     }
     (start, end)
 }

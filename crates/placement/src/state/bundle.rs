@@ -19,7 +19,7 @@ const OWN_REPLICA: i32 = 500;
 
 impl<'a> Cluster<'a> {
     pub(super) fn unpack_bundle(&mut self, b: &'a cib::Bundle) -> RscId {
-        let layout = Layout::of(b);
+        let layout = Layout::new(b);
         let id = b.attrs.id();
         let bundle = self.common(
             Rsc::default(),

@@ -53,7 +53,7 @@ pub(super) struct Layout<'b> {
 }
 
 impl<'b> Layout<'b> {
-    pub(super) fn of(b: &'b Bundle) -> Self {
+    pub(super) fn new(b: &'b Bundle) -> Self {
         let c = &b.container.attrs;
         let number = |names: &[&str]| {
             let text = names.iter().find_map(|n| c.get(n));

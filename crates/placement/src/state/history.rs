@@ -120,7 +120,7 @@ impl<'a> Cluster<'a> {
         if ignored || entry.status == status::CANCELLED {
             return;
         }
-        let mut op = Outcome::of(entry);
+        let mut op = Outcome::new(entry);
         let expired = self.expired(scan, entry, &op);
         let real = op.rc;
         let may_degrade = op.is_monitor() || self.rules.any_result_may_be_degraded();
@@ -476,7 +476,7 @@ pub(super) struct Outcome<'e> {
 }
 
 impl<'e> Outcome<'e> {
-    fn of(entry: &'e HistoryEntry) -> Self {
+    fn new(entry: &'e HistoryEntry) -> Self {
         let expected = entry
             .transition()
             .map_or(entry.rc, |(_, expected, _)| expected);

@@ -32,7 +32,7 @@ const KNOWN: [&str; 22] = [
 ];
 
 /// Converts a name to a task.
-pub(crate) fn of(name: &str) -> Task {
+pub(crate) fn from_name(name: &str) -> Task {
     match KNOWN.iter().find(|k| **k == name) {
         Some(known) => Cow::Borrowed(known),
         None => Cow::Owned(name.to_string()),

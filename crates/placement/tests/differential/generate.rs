@@ -431,7 +431,7 @@ impl Cluster {
             6 => {
                 let ids = self.some_ids();
                 Location::of_set(
-                    ResourceSet::of(ids.iter().map(String::as_str)),
+                    ResourceSet::new(ids.iter().map(String::as_str)),
                     &node,
                     score,
                 )
@@ -491,15 +491,15 @@ impl Cluster {
         let mut colocation = match &ids[..] {
             [a, b] => Colocation::new(a, b, score),
             [a, b, c] => {
-                let mut first = ResourceSet::of([a.as_str(), b.as_str()]);
+                let mut first = ResourceSet::new([a.as_str(), b.as_str()]);
                 if self.rng.chance(40) {
                     first = first.set("sequential", "false");
                 }
                 if self.rng.chance(50) {
-                    Colocation::of_sets([first, ResourceSet::of([c.as_str()])], score)
+                    Colocation::of_sets([first, ResourceSet::new([c.as_str()])], score)
                 } else {
                     Colocation::of_sets(
-                        [ResourceSet::of([a.as_str(), b.as_str(), c.as_str()])],
+                        [ResourceSet::new([a.as_str(), b.as_str(), c.as_str()])],
                         score,
                     )
                 }
@@ -536,7 +536,7 @@ impl Cluster {
         let mut order = match &ids[..] {
             [a, b] => Order::new(a, b),
             [a, b, c] => {
-                let mut first = ResourceSet::of([a.as_str(), b.as_str()]);
+                let mut first = ResourceSet::new([a.as_str(), b.as_str()]);
                 if self.rng.chance(40) {
                     first = first.set("sequential", "false");
                     if self.rng.chance(50) {
@@ -544,9 +544,9 @@ impl Cluster {
                     }
                 }
                 if self.rng.chance(30) {
-                    Order::of_sets([ResourceSet::of([a.as_str(), b.as_str(), c.as_str()])])
+                    Order::of_sets([ResourceSet::new([a.as_str(), b.as_str(), c.as_str()])])
                 } else {
-                    Order::of_sets([first, ResourceSet::of([c.as_str()])])
+                    Order::of_sets([first, ResourceSet::new([c.as_str()])])
                 }
             }
             _ => return,

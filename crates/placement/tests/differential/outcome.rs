@@ -225,7 +225,7 @@ pub(crate) fn ours(cib: &Cib) -> Option<Outcome> {
     } else {
         outcome.act(STUCK.to_owned());
     }
-    steps::of(&placement.graph, &anonymous, &mut outcome);
+    steps::add_ours(&placement.graph, &anonymous, &mut outcome);
     for change in &placement.changes {
         outcome.act(line(change, &anonymous));
     }

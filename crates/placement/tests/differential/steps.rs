@@ -42,7 +42,7 @@ pub(crate) fn read(graph: &str, anonymous: &[String], outcome: &mut Outcome) -> 
 }
 
 /// Adds our steps.
-pub(crate) fn of(graph: &Graph, anonymous: &[String], outcome: &mut Outcome) {
+pub(crate) fn add_ours(graph: &Graph, anonymous: &[String], outcome: &mut Outcome) {
     let names: Vec<String> = graph
         .steps
         .iter()

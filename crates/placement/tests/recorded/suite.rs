@@ -56,7 +56,7 @@ fn outcomes(path: &Path, release: Release) -> (Outcome, Outcome) {
         .with_file_name("../summary")
         .join(name)
         .with_extension("summary");
-    let names = Names::of(&text);
+    let names = Names::parse(&text);
     let expected = summary::read(&fs::read_to_string(summary).expect("its summary"), &names);
     (expected, decide(&text, &names, release).unwrap_or_default())
 }

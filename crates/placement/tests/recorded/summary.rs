@@ -35,7 +35,7 @@ impl Outcome {
 }
 
 impl Names {
-    pub(crate) fn of(cib: &str) -> Self {
+    pub(crate) fn parse(cib: &str) -> Self {
         let document = Document::parse(cib).expect("XML");
         let mut names = Self::default();
         let all = |name| document.descendants().filter(move |n| n.has_tag_name(name));

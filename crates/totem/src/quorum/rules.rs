@@ -75,7 +75,7 @@ struct Nodelist {
 }
 
 impl Nodelist {
-    fn of(me: NodeId, options: &Options) -> Option<Self> {
+    fn new(me: NodeId, options: &Options) -> Option<Self> {
         let own = options.nodes.iter().find(|(id, _)| *id == me)?.1;
         Some(Self {
             own,
@@ -143,7 +143,7 @@ impl Evaluation<'_> {
 
     fn read(&mut self, refuse: &mut dyn FnMut(Refusal)) -> Option<OwnVotes> {
         let options = self.options;
-        let nodelist = Nodelist::of(self.me, options);
+        let nodelist = Nodelist::new(self.me, options);
         self.settings.two_node = options.two_node;
         if nodelist.is_none() && options.expected_votes == 0 {
             refuse(Refusal::NothingExpected); // 1

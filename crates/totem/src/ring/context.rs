@@ -309,7 +309,7 @@ impl Context {
     pub(super) fn multicast_hold_cancel(&mut self) {
         self.stats.token_hold_cancel_tx += 1;
         let frame = HoldCancel {
-            header: Header::of(self.me),
+            header: Header::new(self.me),
             ring_id: self.ring_id,
         };
         let mut w = self.arena.writer(HOLD_CANCEL_LEN);
@@ -321,7 +321,7 @@ impl Context {
     pub(super) fn send_join(&mut self, header_node: NodeId, proc: &[NodeId], failed: &[NodeId]) {
         self.stats.memb_join_tx += 1;
         let join = Join {
-            header: Header::of(header_node),
+            header: Header::new(header_node),
             system_from: self.me,
             ring_seq: self.ring_id.seq,
             proc_list: proc.to_vec(),

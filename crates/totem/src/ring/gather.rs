@@ -278,7 +278,7 @@ impl Gather {
         }
         let members = cx.lists.candidates();
         let token = wire::Commit {
-            header: Header::of(cx.me),
+            header: Header::new(cx.me),
             token_seq: 0,
             ring_id: RingId::new(cx.me, cx.ring_seq_high + 4),
             retrans_flg: 0,
@@ -389,7 +389,7 @@ mod tests {
             while self.now < until {
                 for (from, failed) in says {
                     let join = Join {
-                        header: Header::of(NodeId(*from)),
+                        header: Header::new(NodeId(*from)),
                         system_from: NodeId(*from),
                         ring_seq: 1,
                         proc_list: self.all.clone(),

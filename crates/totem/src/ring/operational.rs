@@ -201,7 +201,7 @@ pub(super) fn announce(cx: &mut Context) {
     if cx.ring_id.rep == cx.me {
         cx.stats.memb_merge_detect_tx += 1;
         let frame = MergeDetect {
-            header: Header::of(cx.me),
+            header: Header::new(cx.me),
             system_from: cx.me,
             ring_id: cx.ring_id,
         };

@@ -75,7 +75,7 @@ pub struct Header {
 impl Header {
     /// Returns the header of a frame sent by `node`.
     #[must_use]
-    pub const fn of(node: NodeId) -> Self {
+    pub const fn new(node: NodeId) -> Self {
         Self {
             encapsulated: 0,
             node,

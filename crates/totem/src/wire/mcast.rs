@@ -56,7 +56,7 @@ impl Mcast {
     ) -> Self {
         let header = Header {
             encapsulated,
-            ..Header::of(node)
+            ..Header::new(node)
         };
         Self {
             header,

@@ -19,7 +19,7 @@ struct Target {
 
 /// Checks that a server can join the one that it names.
 pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>, report: Report) {
-    let Some(target) = server.first("server").map(Target::of) else {
+    let Some(target) = server.first("server").map(Target::parse) else {
         return;
     };
     let has_token = server
@@ -91,7 +91,7 @@ fn check_unknown_host(server: &Server, servers: &[Server], host: &str, report: R
 }
 
 impl Target {
-    fn of(url: &str) -> Self {
+    fn parse(url: &str) -> Self {
         let (scheme, rest) = match url.split_once("://") {
             Some((scheme, rest)) => (Some(scheme.to_lowercase()), rest),
             None => (None, url),

@@ -151,7 +151,7 @@ impl Server {
                 _ => {}
             }
         }
-        let mut words = Words::of(&command).map_err(refused)?;
+        let mut words = Words::parse(&command).map_err(refused)?;
         if !words.next().is_some_and(|program| program.ends_with("k3s"))
             || words.peek() == Some("agent")
         {
@@ -169,7 +169,7 @@ impl Server {
             );
         }
         for text in more {
-            server.add_variables(Words::of(&text).map_err(refused)?);
+            server.add_variables(Words::parse(&text).map_err(refused)?);
         }
         Ok(server)
     }

@@ -44,7 +44,7 @@ pub(super) fn predict(line: Line, implementation: Implementation) -> Option<Pred
     }
     let nodes = f64::from(line.nodes);
     let latency = f64::from(line.parameters.latency) / 1e6;
-    Some(RingChange::new(timing, nodes, latency).of(line.fault))
+    Some(RingChange::new(timing, nodes, latency).predict(line.fault))
 }
 
 /// The timing of a ring change; all times in seconds.
@@ -71,7 +71,7 @@ impl RingChange {
         }
     }
 
-    fn of(&self, fault: Fault) -> Prediction {
+    fn predict(&self, fault: Fault) -> Prediction {
         let (n, others) = (self.nodes, self.nodes - 1.0);
         match fault {
             // The last of n nodes starts within that time. The k-th start makes all k nodes send a JOIN, and the new node a

@@ -229,10 +229,10 @@ fn cells(runs: &[Run]) -> Cells {
     let cell = |runs: Vec<&Run>| {
         let there = || runs.iter().filter(|run| run.seconds.is_some());
         Cell {
-            seconds: Sample::of(there().filter_map(|run| run.seconds)),
-            datagrams: Sample::of(there().map(|run| sample::float(run.datagrams))),
-            bytes: Sample::of(there().map(|run| sample::float(run.bytes))),
-            processor: Sample::of(there().map(|run| run.processor / f64::from(run.site.nodes))),
+            seconds: Sample::new(there().filter_map(|run| run.seconds)),
+            datagrams: Sample::new(there().map(|run| sample::float(run.datagrams))),
+            bytes: Sample::new(there().map(|run| sample::float(run.bytes))),
+            processor: Sample::new(there().map(|run| run.processor / f64::from(run.site.nodes))),
             missed: runs.len() - there().count(),
         }
     };

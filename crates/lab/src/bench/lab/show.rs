@@ -12,7 +12,7 @@ use crate::chart::{self, Chart, Measure, Panel, Spacing};
 
 fn sample(runs: &[Run], program: Program, nodes: u32, fault: Fault) -> Option<Sample> {
     let is_it = |run: &&Run| (run.program, run.nodes, run.fault) == (program, nodes, fault);
-    Sample::of(runs.iter().filter(is_it).filter_map(|run| run.seconds))
+    Sample::new(runs.iter().filter(is_it).filter_map(|run| run.seconds))
 }
 
 /// Returns corosync's time divided by ringwright's, for each repeat.
@@ -24,7 +24,7 @@ fn ratios(runs: &[Run], nodes: u32, fault: Fault) -> Option<Sample> {
     };
     // A fault that occurs twice in a repeat occurs in the same order for both.
     let pairs = of(Program::Ringwright).zip(of(Program::Corosync));
-    Sample::of(pairs.filter_map(|(ours, theirs)| Some(theirs.seconds? / ours.seconds?)))
+    Sample::new(pairs.filter_map(|(ours, theirs)| Some(theirs.seconds? / ours.seconds?)))
 }
 
 pub(super) fn print(options: &Options, programs: &[Program], runs: &[Run]) -> Result<(), Failure> {

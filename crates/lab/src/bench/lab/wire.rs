@@ -271,7 +271,7 @@ mod tests {
         let (mut wire, sender) = wire();
         let ring_id = RingId::new(NodeId(1), 8);
         let commit = Commit {
-            header: Header::of(NodeId(1)),
+            header: Header::new(NodeId(1)),
             token_seq: 1,
             ring_id,
             retrans_flg: 0,

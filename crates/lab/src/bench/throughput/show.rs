@@ -12,7 +12,7 @@ use crate::chart::{Chart, Measure, Panel, Point, Spacing};
 /// Returns the messages per second.
 fn rates(runs: &[Run], ring: Ring, size: usize) -> Option<Sample> {
     let is_it = |run: &&Run| (run.ring, run.size) == (ring, size);
-    Sample::of(runs.iter().filter(is_it).map(Run::rate))
+    Sample::new(runs.iter().filter(is_it).map(Run::rate))
 }
 
 /// Returns the rate divided by corosync's, for each repeat.
@@ -22,7 +22,7 @@ fn ratios(runs: &[Run], ring: Ring, size: usize) -> Option<Sample> {
         runs.iter().filter(is_it)
     };
     let pairs = of(ring).zip(of(Ring::Corosync));
-    Sample::of(pairs.map(|(ours, theirs)| ours.rate() / theirs.rate()))
+    Sample::new(pairs.map(|(ours, theirs)| ours.rate() / theirs.rate()))
 }
 
 /// Returns the median over all repeats of a latency, if it was measured.
@@ -31,7 +31,7 @@ fn latency(runs: &[Run], ring: Ring, size: usize, of: fn(&Run) -> Option<u32>) -
         .iter()
         .filter(|run| (run.ring, run.size) == (ring, size));
     let seconds = its.filter_map(|run| Some(f64::from(of(run)?) / 1e6));
-    Sample::of(seconds).map(|sample| sample.median())
+    Sample::new(seconds).map(|sample| sample.median())
 }
 
 /// Prints the rates, the latencies, and the limit for both.
@@ -41,7 +41,7 @@ pub(super) fn print(
     runs: &[Run],
     limits: &Limits,
 ) -> Result<(), Failure> {
-    let limit = Sample::of(limits.iter().copied()).map_or(0.0, |sample| sample.median());
+    let limit = Sample::new(limits.iter().copied()).map_or(0.0, |sample| sample.median());
     let mut out = anstream::stdout().lock();
     rate_table(options, rings, runs, limit).print(&mut out)?;
     writeln!(

@@ -91,7 +91,7 @@ pub(crate) struct Pings {
 
 impl Pings {
     /// Starts with the known addresses; others are learnt from their nodes' packets.
-    pub(crate) fn of(nodes: BTreeMap<IpAddr, NodeId>) -> Self {
+    pub(crate) fn new(nodes: BTreeMap<IpAddr, NodeId>) -> Self {
         Self {
             nodes,
             ..Self::default()

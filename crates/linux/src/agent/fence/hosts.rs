@@ -21,7 +21,7 @@ pub(super) enum Check {
 
 impl Check {
     /// Returns the check that the parameters specify, else the first that the device supports.
-    pub(super) fn of(parameters: &Parameters, agent: &MetaData) -> Result<Self, String> {
+    pub(super) fn choose(parameters: &Parameters, agent: &MetaData) -> Result<Self, String> {
         let can = |name: &str| agent.action(name).is_some();
         let given = parameters
             .get("pcmk_host_check")
@@ -109,7 +109,7 @@ pub(super) fn listed(output: &str) -> Vec<&str> {
 mod tests {
     use super::*;
 
-    fn of(pairs: &[(&str, &str)]) -> Parameters {
+    fn parameters(pairs: &[(&str, &str)]) -> Parameters {
         let pairs = pairs.iter();
         pairs
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
@@ -119,12 +119,12 @@ mod tests {
     /// Expected values are those of Pacemaker's fencer 2.1.5.
     #[test]
     fn host_list_and_map_ignore_case() {
-        let list = of(&[("pcmk_host_list", "n1 n2,N3;n4")]);
+        let list = parameters(&[("pcmk_host_list", "n1 n2,N3;n4")]);
         for name in ["n1", "N1", "n2", "n3", "n4"] {
             assert!(serves(&list, name), "{name}");
         }
         assert!(!serves(&list, "n9"));
-        let map = |text: &str, name: &str| port(&of(&[("pcmk_host_map", text)]), name);
+        let map = |text: &str, name: &str| port(&parameters(&[("pcmk_host_map", text)]), name);
         let usual = "n1:1;n2:2,3 n3:c\\;d";
         assert_eq!(map(usual, "n1").as_deref(), Some("1"));
         assert_eq!(map(usual, "N2").as_deref(), Some("2,3"));
@@ -133,7 +133,7 @@ mod tests {
         assert_eq!(map("n4=5", "n4").as_deref(), Some("5"));
         // A comma is part of the device's name for the node.
         assert_eq!(map("n1:1,n3:7", "n1"), None);
-        let both = of(&[("pcmk_host_list", "n1"), ("pcmk_host_map", "n3:8")]);
+        let both = parameters(&[("pcmk_host_list", "n1"), ("pcmk_host_map", "n3:8")]);
         assert!(serves(&both, "n1") && serves(&both, "n3") && !serves(&both, "n2"));
     }
 

@@ -87,7 +87,7 @@ impl FenceAgents {
     async fn serves(&self, paths: &Paths, request: &Fencing) -> Outcome {
         let target = request.target.as_deref().unwrap_or("");
         let known = self.metadata(paths, request).await;
-        let check = match Check::of(&request.parameters, &known) {
+        let check = match Check::choose(&request.parameters, &known) {
             Ok(check) => check,
             Err(reason) => return Outcome::done(ExitCode::NotConfigured).because(&reason),
         };
