@@ -240,7 +240,7 @@ pub enum Change {
 /// A resource event, as shown by `events`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum Event {
+pub enum ResourceEvent {
     /// The members agree on one state.
     Settled {
         /// The ids of these nodes.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ringwright::{Node, Refused};
 use ringwright_control::report::{CmapEntry, Dropped, Status};
-use ringwright_control::resources::{Change, Event, Resources};
+use ringwright_control::resources::{Change, ResourceEvent, Resources};
 use ringwright_control::{Answer, CLIENTS_MAX, FOLLOWERS_MAX, REQUEST_MAX, Request};
 use ringwright_node::manager::{ChangeError, Manager};
 use ringwright_node::{GroupName, QuorumCall, Rejected};
@@ -420,7 +420,7 @@ impl Daemon {
             };
             let event = match event {
                 Ok(event) => resources::event(event),
-                Err(RecvError::Lagged(count)) => Event::Missed { count },
+                Err(RecvError::Lagged(count)) => ResourceEvent::Missed { count },
                 Err(RecvError::Closed) => {
                     return client.answer(&error::<()>("the node has stopped")).await;
                 }

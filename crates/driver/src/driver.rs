@@ -24,7 +24,7 @@ use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::journal::{HostEvent, Journal, Start};
 use crate::log::Log;
-use crate::request::{Control, Inbox, Request, Until, channels};
+use crate::request::{Control, Inbox, SessionRequest, Until, channels};
 use crate::resources::{self, Resources};
 use crate::sessions::{Dropped, Sessions};
 use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport};
@@ -92,9 +92,9 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     /// True once the node must leave: no more requests are accepted.
     leaving: bool,
     /// Requests that the node had no room for, oldest first; no others are accepted until they are handled.
-    held: VecDeque<Request>,
+    held: VecDeque<SessionRequest>,
     /// Reused buffer for pending requests.
-    taken: Vec<Request>,
+    taken: Vec<SessionRequest>,
     sessions: Sessions,
     /// Conditions that handles are waiting for.
     conditions: Vec<Until>,
@@ -111,7 +111,7 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
 enum Wakeup {
     Received(io::Result<()>),
     Control(Option<Control>),
-    Request(Option<Request>),
+    Request(Option<SessionRequest>),
     Resources(manager::Input),
     Dropped(Option<Dropped>),
     Address(bool),

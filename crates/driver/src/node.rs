@@ -13,7 +13,7 @@ use tokio::sync::{oneshot, watch};
 
 use crate::clock::Clock;
 use crate::feed::{NodeEvent, Reader, Source};
-use crate::request::{Control, Outbox, Request};
+use crate::request::{Control, Outbox, SessionRequest};
 use crate::resources;
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
@@ -126,7 +126,7 @@ impl Node {
         let member = Member { group, pid };
         let (mailbox, events, shared) = sessions::mailbox();
         let (reply, answer) = oneshot::channel();
-        let request = Request::Join {
+        let request = SessionRequest::Join {
             member: member.clone(),
             mailbox,
             reply,

@@ -53,7 +53,7 @@ pub(crate) enum Control {
 
 /// Requests from sessions, handled in order; they wait while the node has no room.
 #[derive(Debug)]
-pub(crate) enum Request {
+pub(crate) enum SessionRequest {
     /// Joins a group; answered when the node has accepted it.
     Join {
         member: Member,
@@ -90,7 +90,7 @@ impl Payload {
 /// The loop's ends of the channels.
 pub(crate) struct Inbox {
     pub(crate) control: mpsc::Receiver<Control>,
-    pub(crate) requests: mpsc::Receiver<Request>,
+    pub(crate) requests: mpsc::Receiver<SessionRequest>,
     /// Sessions dropped by their owners; at most as many as there are sessions.
     pub(crate) dropped: mpsc::UnboundedReceiver<Dropped>,
 }
@@ -99,7 +99,7 @@ pub(crate) struct Inbox {
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox {
     pub(crate) control: mpsc::Sender<Control>,
-    pub(crate) requests: mpsc::Sender<Request>,
+    pub(crate) requests: mpsc::Sender<SessionRequest>,
     pub(crate) long: Arc<Semaphore>,
     pub(crate) dropped: mpsc::UnboundedSender<Dropped>,
 }

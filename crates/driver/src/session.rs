@@ -11,7 +11,7 @@ use ringwright_node::{GroupName, PAYLOAD_MAX};
 use tokio::sync::mpsc;
 
 use crate::Node;
-use crate::request::{LONG, Payload, Request};
+use crate::request::{LONG, Payload, SessionRequest};
 use crate::sessions::{Delivery, Dropped, Member, SessionEnded, Shared};
 
 /// Why a message was not sent.
@@ -77,7 +77,7 @@ impl GroupSender {
         } else {
             None
         };
-        let request = Request::Multicast {
+        let request = SessionRequest::Multicast {
             member: self.member.clone(),
             payload,
             permit,
@@ -85,7 +85,7 @@ impl GroupSender {
         self.request(request).await.map_err(SendError::Ended)
     }
 
-    async fn request(&self, request: Request) -> Result<(), SessionEnded> {
+    async fn request(&self, request: SessionRequest) -> Result<(), SessionEnded> {
         let sent = self.node.outbox.requests.send(request).await;
         match sent {
             Ok(()) => Ok(()),
@@ -180,7 +180,7 @@ impl GroupSession {
     /// Leaves the group. Events continue until [`SessionEnded::Left`]; the last one is the membership without this process.
     pub async fn leave(&self) -> Result<(), SessionEnded> {
         let member = self.sender.member.clone();
-        let request = Request::Leave {
+        let request = SessionRequest::Leave {
             member,
             died: false,
         };

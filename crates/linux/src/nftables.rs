@@ -55,7 +55,7 @@ impl Hook {
 
 /// The request type (`NFT_MSG_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Request {
+pub(crate) enum MessageType {
     /// Changes nothing if the table exists; the same goes for chains and sets.
     AddTable = 0,
     AddChain = 3,
@@ -296,10 +296,10 @@ impl Batch {
         batch
     }
 
-    pub(crate) fn add(&mut self, family: Family, request: Request, attributes: &[Attribute]) {
+    pub(crate) fn add(&mut self, family: Family, request: MessageType, attributes: &[Attribute]) {
         let flags = match request {
-            Request::AddRule => NLM_F_CREATE | NLM_F_APPEND,
-            Request::DeleteRule | Request::DeleteElement => 0,
+            MessageType::AddRule => NLM_F_CREATE | NLM_F_APPEND,
+            MessageType::DeleteRule | MessageType::DeleteElement => 0,
             _ => NLM_F_CREATE,
         };
         let kind = SUBSYSTEM << 8 | request as u16;

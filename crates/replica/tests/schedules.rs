@@ -35,7 +35,7 @@ impl State for List {
 
 /// An event that all members of a ring receive in the same order.
 #[derive(Clone)]
-enum Event {
+enum Delivery {
     Members(BTreeSet<u32>),
     Message(u32, Vec<u8>),
 }
@@ -63,7 +63,7 @@ struct World {
     now: u32,
     lease: Duration,
     hosts: Vec<Host>,
-    rings: Vec<Vec<Event>>,
+    rings: Vec<Vec<Delivery>>,
     /// The longest list that any replica has.
     list: Vec<u64>,
     /// The highest position returned to any client.
@@ -162,7 +162,7 @@ impl World {
     fn form_ring(&mut self, hosts: &BTreeSet<usize>) {
         let ring = self.rings.len();
         let members = hosts.iter().map(|at| u32::try_from(*at).unwrap());
-        self.rings.push(vec![Event::Members(members.collect())]);
+        self.rings.push(vec![Delivery::Members(members.collect())]);
         for at in hosts {
             let host = &mut self.hosts[*at];
             (host.ring, host.delivered) = (ring, 0);
@@ -307,12 +307,12 @@ impl World {
             replica.on_saved(id);
         } else if kind == 1 && !host.outbox.is_empty() {
             let message = host.outbox.pop_front().unwrap();
-            ring.push(Event::Message(u32::try_from(at).unwrap(), message));
+            ring.push(Delivery::Message(u32::try_from(at).unwrap(), message));
         } else if let Some(event) = ring.get(host.delivered).cloned() {
             host.delivered += 1;
             match event {
-                Event::Members(members) => replica.on_members(now, &members),
-                Event::Message(from, message) => replica.on_message(now, from, &message),
+                Delivery::Members(members) => replica.on_members(now, &members),
+                Delivery::Message(from, message) => replica.on_message(now, from, &message),
             }
         } else {
             return waits || !host.unsaved.is_empty() || !host.outbox.is_empty();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, ChangeError, CibVersion, Input as Request, Manager};
+use ringwright_node::manager::{Change, ChangeError, CibVersion, Input, Manager};
 use ringwright_node::{Instant, NodeId};
 
 use super::Cluster;
@@ -66,7 +66,7 @@ impl Cluster<Step> {
     /// Requests a change at a node. [`Step::answer`] returns the answer to the request with the returned id.
     pub fn request(&mut self, at: u32, change: Change) -> u64 {
         self.world
-            .request(NodeId(at), |id| Request::Change { id, change })
+            .request(NodeId(at), |id| Input::Change { id, change })
     }
 
     /// Returns the nodes whose machines hold a resource now, whether or not their processes run.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, Input as Answer, Output as Request, Settings, StoredCib};
+use ringwright_node::manager::{Change, Input as Answer, Output, Settings, StoredCib};
 use ringwright_node::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::{Input, Instant, NodeId};
 
@@ -116,15 +116,15 @@ impl Step {
     }
 
     /// Carries out a request of a node's resource manager, or queues it as a job.
-    pub(super) fn serve(&mut self, id: NodeId, request: Request) {
+    pub(super) fn serve(&mut self, id: NodeId, request: Output) {
         let clock = self.hosts[&id].clock;
         let executor = self.resources.executor(id);
         let mut extra_time = Duration::ZERO;
         let work = match request {
-            Request::Store(base) => {
+            Output::Store(base) => {
                 return self.schedule_job(self.now + DISK_WRITE_TIME, id, Work::Store(base));
             }
-            Request::Revoke {
+            Output::Revoke {
                 attempt,
                 node,
                 until,
@@ -132,17 +132,17 @@ impl Step {
                 let revoke = Work::Revoke(attempt, node, clock.global(until));
                 return self.schedule_job(self.now, id, revoke);
             }
-            Request::ClusterSecret(word) => {
+            Output::ClusterSecret(word) => {
                 executor.kernel.word = word;
                 return;
             }
-            Request::Changed { id, result } => {
+            Output::Changed { id, result } => {
                 executor.answers.insert(id, result);
                 return;
             }
-            Request::Event(event) => return self.record_event(id, RecordKind::Resource(event)),
-            Request::Cancel(_) => return,
-            Request::Act(action) => {
+            Output::Event(event) => return self.record_event(id, RecordKind::Resource(event)),
+            Output::Cancel(_) => return,
+            Output::Act(action) => {
                 executor.begin(&action);
                 extra_time = self.resources.environment.extra_time(&action);
                 let name = format!("{} {}", action.operation, action.resource);
@@ -151,8 +151,8 @@ impl Step {
                 }
                 Work::Act(self.now, action)
             }
-            Request::Renew { resource, until } => Work::Renew(resource, until),
-            Request::Fence { attempt, request } => {
+            Output::Renew { resource, until } => Work::Renew(resource, until),
+            Output::Fence { attempt, request } => {
                 self.watch_fencing(id, &request);
                 let slow = &self.resources.environment.delays;
                 extra_time = slow.get(&describe(&request)).copied().unwrap_or_default();

@@ -7,7 +7,7 @@ use anstyle::{AnsiColor, Style};
 use clap::Args;
 use ringwright_command::counted;
 use ringwright_control::client::Control;
-use ringwright_control::resources::Event;
+use ringwright_control::resources::ResourceEvent;
 use ringwright_control::{Request, report};
 
 use super::Outcome;
@@ -42,7 +42,7 @@ impl Events {
             self.names()?
         };
         let mut out = anstream::stdout().lock();
-        while let Some(event) = events.answer::<Event>()? {
+        while let Some(event) = events.answer::<ResourceEvent>()? {
             if self.json {
                 writeln!(out, "{}", serde_json::json!(event))?;
             } else {
@@ -72,12 +72,12 @@ impl Events {
     }
 }
 
-fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static str, String) {
+fn describe(event: &ResourceEvent, names: &BTreeMap<u32, String>) -> (Style, &'static str, String) {
     let name = |id: &u32| names.get(id).cloned().unwrap_or_else(|| id.to_string());
     let all = |ids: &[u32]| ids.iter().map(name).collect::<Vec<_>>().join(" ");
     let plain = Style::new();
     match event {
-        Event::Settled {
+        ResourceEvent::Settled {
             members,
             quorate,
             version,
@@ -93,12 +93,12 @@ fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static st
                 format!("{members} agree, {quorum} quorum; DC {dc}, configuration {version}");
             (style, "members", what)
         }
-        Event::Configured { version } => (plain, "configured", version.clone()),
-        Event::Planned { transition, steps } => {
+        ResourceEvent::Configured { version } => (plain, "configured", version.clone()),
+        ResourceEvent::Planned { transition, steps } => {
             let what = format!("transition {transition}: {}", counted(*steps, "step"));
             (plain, "planned", what)
         }
-        Event::Ended {
+        ResourceEvent::Ended {
             transition,
             abandoned,
         } => {
@@ -108,8 +108,8 @@ fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static st
             };
             (plain, "planned", format!("transition {transition} {how}"))
         }
-        Event::Done { .. } => done(event, &name),
-        Event::Waits { resource, holders } => {
+        ResourceEvent::Done { .. } => done(event, &name),
+        ResourceEvent::Waits { resource, holders } => {
             let holders = match &holders[..] {
                 [] => "absent nodes".to_owned(),
                 holders => all(holders),
@@ -117,7 +117,7 @@ fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static st
             let what = format!("{resource} until {holders} can no longer hold it");
             (plain, "waits", what)
         }
-        Event::Pauses {
+        ResourceEvent::Pauses {
             resource,
             failures,
             pause_ms,
@@ -125,20 +125,18 @@ fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static st
             let what = format!("{resource} for {pause_ms} ms: it failed {failures} times in a row");
             (BAD, "pauses", what)
         }
-        Event::Revoked { node } => (GOOD, "revoked", format!("leases of {}", name(node))),
-        Event::Lapsed { resource } => (BAD, "expired", format!("lease of {resource}")),
-        Event::NotRenewed { resource, why } => (BAD, "not renewed", format!("{resource}: {why}")),
-        Event::Fenced {
-            node,
-            failure: None,
-        } => (GOOD, "fenced", name(node)),
-        Event::Fenced {
-            node,
-            failure: Some(why),
-        } => (BAD, "not fenced", format!("{}: {why}", name(node))),
-        Event::NotPlaced { why } => (BAD, "not placed", why.clone()),
-        Event::Other { what } => (plain, "other", what.clone()),
-        Event::Missed { count } => {
+        ResourceEvent::Revoked { node } => (GOOD, "revoked", format!("leases of {}", name(node))),
+        ResourceEvent::Lapsed { resource } => (BAD, "expired", format!("lease of {resource}")),
+        ResourceEvent::NotRenewed { resource, why } => {
+            (BAD, "not renewed", format!("{resource}: {why}"))
+        }
+        ResourceEvent::Fenced { node, failure } => match failure {
+            None => (GOOD, "fenced", name(node)),
+            Some(why) => (BAD, "not fenced", format!("{}: {why}", name(node))),
+        },
+        ResourceEvent::NotPlaced { why } => (BAD, "not placed", why.clone()),
+        ResourceEvent::Other { what } => (plain, "other", what.clone()),
+        ResourceEvent::Missed { count } => {
             let what = format!("{count} events: the client read too slowly");
             (BAD, "missed", what)
         }
@@ -146,8 +144,8 @@ fn describe(event: &Event, names: &BTreeMap<u32, String>) -> (Style, &'static st
 }
 
 /// Formats a completed action.
-fn done(event: &Event, name: &impl Fn(&u32) -> String) -> (Style, &'static str, String) {
-    let Event::Done {
+fn done(event: &ResourceEvent, name: &impl Fn(&u32) -> String) -> (Style, &'static str, String) {
+    let ResourceEvent::Done {
         node,
         resource,
         operation,

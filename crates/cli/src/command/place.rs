@@ -7,7 +7,7 @@ use ringwright_control::client::Control;
 use ringwright_placement::Release;
 
 use super::Outcome;
-use crate::place::{self, Event, Format, Request};
+use crate::place::{self, Format, PlaceSettings, StatusChange};
 
 /// Show where resources will run, the required actions and the reasons, like Pacemaker's scheduler
 ///
@@ -157,14 +157,17 @@ impl Place {
             None if self.quiet => Format::Quiet,
             None => Format::Text,
         };
-        let mut events: Vec<Event> = Vec::new();
-        events.extend(self.node_up.into_iter().map(Event::NodeUp));
-        events.extend(self.node_down.into_iter().map(Event::NodeDown));
-        events.extend(self.node_lost.into_iter().map(Event::NodeLost));
-        events.extend(self.standby.into_iter().map(Event::Standby));
-        events.extend(self.fail.into_iter().map(Event::Fail));
-        events.extend(self.quorum.map(|q| Event::Quorum(matches!(q, Quorum::Yes))));
-        place::run(&Request {
+        let mut events: Vec<StatusChange> = Vec::new();
+        events.extend(self.node_up.into_iter().map(StatusChange::NodeUp));
+        events.extend(self.node_down.into_iter().map(StatusChange::NodeDown));
+        events.extend(self.node_lost.into_iter().map(StatusChange::NodeLost));
+        events.extend(self.standby.into_iter().map(StatusChange::Standby));
+        events.extend(self.fail.into_iter().map(StatusChange::Fail));
+        events.extend(
+            self.quorum
+                .map(|q| StatusChange::Quorum(matches!(q, Quorum::Yes))),
+        );
+        place::run(&PlaceSettings {
             files: self.files,
             control: self.control,
             form,

@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::{Args, Subcommand};
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
-use ringwright_control::resources::{Cib, Event, Resources};
+use ringwright_control::resources::{Cib, ResourceEvent, Resources};
 use ringwright_control::{Request, report};
 use serde_json::Value;
 
@@ -199,7 +199,7 @@ impl Status {
     fn follow(&self, happened: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
         let mut events = self.control.connect(&Request::ResourceEvents).ok()?;
         Some(thread::spawn(move || {
-            while let Ok(Some(_)) = events.answer::<Event>() {
+            while let Ok(Some(_)) = events.answer::<ResourceEvent>() {
                 if happened.send(()).is_err() {
                     return;
                 }

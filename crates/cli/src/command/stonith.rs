@@ -288,7 +288,7 @@ fn fence(control: &Control, name: &str) -> Result<(), Failure> {
                 "{name} was not fenced: the request was withdrawn"
             )));
         }
-        if events.answer::<resources::Event>()?.is_none() {
+        if events.answer::<resources::ResourceEvent>()?.is_none() {
             return Err(events.hung_up());
         }
     }

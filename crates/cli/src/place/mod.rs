@@ -36,13 +36,13 @@ const FAINT: Style = Style::new().dimmed();
 
 /// Settings of the command.
 #[derive(Debug)]
-pub(crate) struct Request {
+pub(crate) struct PlaceSettings {
     /// If empty, the running cluster is placed.
     pub(crate) files: Vec<PathBuf>,
     pub(crate) control: Control,
     pub(crate) form: Format,
     pub(crate) scores: bool,
-    pub(crate) events: Vec<Event>,
+    pub(crate) events: Vec<StatusChange>,
     pub(crate) release: Option<Release>,
     pub(crate) now: Option<i64>,
 }
@@ -61,7 +61,7 @@ pub(crate) enum Format {
 
 /// A change of the status before placement.
 #[derive(Debug)]
-pub(crate) enum Event {
+pub(crate) enum StatusChange {
     NodeUp(String),
     NodeDown(String),
     NodeLost(String),
@@ -82,19 +82,19 @@ struct Placed<'a> {
 }
 
 /// Places each file and shows the result; returns the worst exit status.
-pub(crate) fn run(request: &Request) -> Result<ExitCode, Failure> {
+pub(crate) fn run(settings: &PlaceSettings) -> Result<ExitCode, Failure> {
     let options = Options {
-        release: request.release,
-        now: request.now,
+        release: settings.release,
+        now: settings.now,
         clock: jiff::Timestamp::now().as_second(),
-        scores: request.scores || matches!(request.form, Format::Why(_) | Format::WhyNot(..)),
+        scores: settings.scores || matches!(settings.form, Format::Why(_) | Format::WhyNot(..)),
         instructions: false,
     };
-    if let Format::Json(Some(directory)) = &request.form {
+    if let Format::Json(Some(directory)) = &settings.form {
         let unusable = |error| unusable(&directory.display().to_string(), error);
         fs::create_dir_all(directory).map_err(unusable)?;
     }
-    let paths = match &request.files[..] {
+    let paths = match &settings.files[..] {
         [] => vec![PathBuf::from("cluster")],
         files => input::paths(files)?,
     };
@@ -102,7 +102,7 @@ pub(crate) fn run(request: &Request) -> Result<ExitCode, Failure> {
     for (index, path) in paths.iter().enumerate() {
         let titled = paths.len() > 1
             && matches!(
-                request.form,
+                settings.form,
                 Format::Text | Format::Quiet | Format::Why(_) | Format::WhyNot(..)
             );
         if titled {
@@ -110,7 +110,7 @@ pub(crate) fn run(request: &Request) -> Result<ExitCode, Failure> {
             let name = path.display();
             writeln!(anstream::stdout(), "{gap}{TITLE}{name}{TITLE:#}")?;
         }
-        match place_file(request, &options, path, index + 1 == paths.len()) {
+        match place_file(settings, &options, path, index + 1 == paths.len()) {
             Ok(()) => {}
             Err(failure) if failure.status() == 0 => return Err(failure),
             Err(failure) => {
@@ -124,25 +124,25 @@ pub(crate) fn run(request: &Request) -> Result<ExitCode, Failure> {
 
 /// Places a file. The last one's memory isn't freed.
 fn place_file(
-    request: &Request,
+    settings: &PlaceSettings,
     options: &Options,
     path: &Path,
     last: bool,
 ) -> Result<(), Failure> {
-    let (name, mut cib) = if request.files.is_empty() {
-        let why = match &request.form {
+    let (name, mut cib) = if settings.files.is_empty() {
+        let why = match &settings.form {
             Format::Why(resource) => format!("--why {resource} "),
             Format::WhyNot(resource, node) => format!("--why {resource} --node {node} "),
             _ => String::new(),
         };
         (
             "cluster".to_owned(),
-            input::cluster(&request.control, &why)?,
+            input::cluster(&settings.control, &why)?,
         )
     } else {
         input::cib(path)?
     };
-    for event in &request.events {
+    for event in &settings.events {
         apply_event(&mut cib, event, options)
             .map_err(|error| Failure::new(format!("{name}: {error}")))?;
     }
@@ -151,7 +151,7 @@ fn place_file(
     };
     let placement = plan(&name, &cib, options).map_err(refused)?;
     let mut out = io::BufWriter::new(anstream::stdout().lock());
-    if matches!(request.form, Format::Quiet) {
+    if matches!(settings.form, Format::Quiet) {
         let before = if placement.changes.is_empty() {
             overview(&cib, options).map_err(refused)?
         } else {
@@ -161,9 +161,9 @@ fn place_file(
         text::stuck(&mut out, &placement.graph)?;
     } else {
         let after = placement.graph.simulate(&cib);
-        let idle = match request.form {
+        let idle = match settings.form {
             Format::Dot | Format::WhyNot(..) => Vec::new(),
-            Format::Json(_) if !request.scores => Vec::new(),
+            Format::Json(_) if !settings.scores => Vec::new(),
             _ => ineffective_constraints(&cib, options).map_err(refused)?,
         };
         let placed = Placed {
@@ -174,7 +174,7 @@ fn place_file(
             idle: &idle,
             options,
         };
-        show(&mut out, request, path, &placed, &refused)?;
+        show(&mut out, settings, path, &placed, &refused)?;
         if last {
             std::mem::forget(after);
         }
@@ -203,7 +203,7 @@ fn is_run_by_ringwright(name: &str, cib: &Cib) -> bool {
 
 fn show(
     out: &mut dyn Write,
-    request: &Request,
+    settings: &PlaceSettings,
     path: &Path,
     placed: &Placed<'_>,
     refused: &dyn Fn(UnsupportedFeatures) -> Failure,
@@ -213,13 +213,13 @@ fn show(
         let after = overview(placed.after, placed.options).map_err(refused)?;
         Ok((before, after))
     };
-    match &request.form {
+    match &settings.form {
         Format::Text => {
             let (before, after) = both()?;
-            text::full(out, placed, &before, &after, request.scores)?;
+            text::full(out, placed, &before, &after, settings.scores)?;
         }
         Format::Json(directory) => {
-            let json = json::object(placed, request.scores).map_err(refused)?;
+            let json = json::object(placed, settings.scores).map_err(refused)?;
             match directory {
                 None => writeln!(out, "{json}")?,
                 Some(directory) => {
@@ -243,17 +243,17 @@ fn show(
     Ok(())
 }
 
-fn apply_event(cib: &mut Cib, event: &Event, options: &Options) -> Result<(), EventError> {
+fn apply_event(cib: &mut Cib, event: &StatusChange, options: &Options) -> Result<(), EventError> {
     match event {
-        Event::NodeUp(node) => cib.node_up(node),
-        Event::NodeDown(node) => cib.node_down(node),
-        Event::NodeLost(node) => cib.node_lost(node),
-        Event::Standby(node) => cib.standby(node),
-        Event::Quorum(quorum) => {
+        StatusChange::NodeUp(node) => cib.node_up(node),
+        StatusChange::NodeDown(node) => cib.node_down(node),
+        StatusChange::NodeLost(node) => cib.node_lost(node),
+        StatusChange::Standby(node) => cib.standby(node),
+        StatusChange::Quorum(quorum) => {
             cib.set_quorum(*quorum);
             Ok(())
         }
-        Event::Fail(what) => {
+        StatusChange::Fail(what) => {
             let (resource, node) = match what.split_once('@') {
                 Some((resource, node)) => (resource, Some(node)),
                 None => (what.as_str(), None),

@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ringwright_control::report::Links;
 use ringwright_control::resources::{
-    Change, Changing, Cib, ClusterNode, Event, Failure, Lease, NodeState, Nodes, PastFencing,
-    Resource, Resources,
+    Change, Changing, Cib, ClusterNode, Failure, Lease, NodeState, Nodes, PastFencing, Resource,
+    ResourceEvent, Resources,
 };
 use ringwright_node::manager::resource::Operation;
 use ringwright_node::manager::{self, Manager, PRIVATE, Presence};
@@ -448,7 +448,7 @@ fn failures(manager: &Manager) -> Vec<Failure> {
 
 /// Converts an event for clients.
 #[expect(clippy::too_many_lines, reason = "one arm per event")]
-pub(crate) fn event(event: manager::Event) -> Event {
+pub(crate) fn event(event: manager::Event) -> ResourceEvent {
     use manager::Event as E;
     match event {
         E::Settled {
@@ -456,20 +456,20 @@ pub(crate) fn event(event: manager::Event) -> Event {
             quorate,
             version,
             dc,
-        } => Event::Settled {
+        } => ResourceEvent::Settled {
             members: members.into_iter().map(|node| node.0).collect(),
             quorate,
             version: version.to_string(),
             dc: dc.0,
         },
-        E::Configured(version) => Event::Configured {
+        E::Configured(version) => ResourceEvent::Configured {
             version: version.to_string(),
         },
-        E::Planned { transition, steps } => Event::Planned { transition, steps },
+        E::Planned { transition, steps } => ResourceEvent::Planned { transition, steps },
         E::Ended {
             transition,
             abandoned,
-        } => Event::Ended {
+        } => ResourceEvent::Ended {
             transition,
             abandoned: abandoned.map(|why| why.to_string()),
         },
@@ -481,7 +481,7 @@ pub(crate) fn event(event: manager::Event) -> Event {
             result: (status, code),
             expected,
             reason,
-        } => Event::Done {
+        } => ResourceEvent::Done {
             node: node.0,
             resource,
             operation: operation.to_string(),
@@ -493,7 +493,7 @@ pub(crate) fn event(event: manager::Event) -> Event {
         },
         E::Waits {
             resource, holders, ..
-        } => Event::Waits {
+        } => ResourceEvent::Waits {
             resource,
             holders: holders.into_iter().map(|node| node.0).collect(),
         },
@@ -501,23 +501,23 @@ pub(crate) fn event(event: manager::Event) -> Event {
             resource,
             failures,
             pause,
-        } => Event::Pauses {
+        } => ResourceEvent::Pauses {
             resource,
             failures,
             pause_ms: millis(pause),
         },
-        E::Revoked { node } => Event::Revoked { node: node.0 },
-        E::Lapsed { resource } => Event::Lapsed { resource },
-        E::NotRenewed { resource, renewal } => Event::NotRenewed {
+        E::Revoked { node } => ResourceEvent::Revoked { node: node.0 },
+        E::Lapsed { resource } => ResourceEvent::Lapsed { resource },
+        E::NotRenewed { resource, renewal } => ResourceEvent::NotRenewed {
             resource,
             why: renewal.to_string(),
         },
-        E::Fenced { node, failure } => Event::Fenced {
+        E::Fenced { node, failure } => ResourceEvent::Fenced {
             node: node.0,
             failure,
         },
-        E::NotPlaced(why) => Event::NotPlaced { why },
-        other => Event::Other {
+        E::NotPlaced(why) => ResourceEvent::NotPlaced { why },
+        other => ResourceEvent::Other {
             what: other.to_string(),
         },
     }

@@ -10,7 +10,7 @@ use tracing::warn;
 use super::Driver;
 use crate::feed::NodeEvent;
 use crate::journal::HostEvent;
-use crate::request::Request;
+use crate::request::SessionRequest;
 use crate::sessions::payload_len;
 use crate::{Ended, Executor, Socket, Store, Transport};
 
@@ -39,7 +39,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 Output::Group(event) => {
                     self.feed.send_group(&event);
                     for member in self.sessions.deliver(&event) {
-                        self.on_request(Request::Leave { member, died: true });
+                        self.on_request(SessionRequest::Leave { member, died: true });
                     }
                     weight += 1 + payload_len(&event) / 4096;
                     if weight >= CONSECUTIVE_DELIVERIES_MAX {

@@ -7,7 +7,7 @@ use ringwright_node::{Config, Input, Instant, Node, Rejected};
 use tracing::{debug, info};
 
 use super::Driver;
-use crate::request::{Control, Payload, REQUESTS_MAX, Request};
+use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Dropped, Member};
 use crate::{Counters, Ended, Executor, Socket, Store, Transport};
 
@@ -159,11 +159,11 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         if self.sessions.remove(&dropped) {
             let died = dropped.shared.detached.load(Ordering::Relaxed);
             let member = dropped.member;
-            self.on_request(Request::Leave { member, died });
+            self.on_request(SessionRequest::Leave { member, died });
         }
     }
 
-    pub(super) fn on_request(&mut self, request: Request) {
+    pub(super) fn on_request(&mut self, request: SessionRequest) {
         // Keep the order: don't overtake held requests.
         if !self.held.is_empty() {
             self.held.push_back(request);
@@ -173,9 +173,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     }
 
     /// Passes a request to the node; returns it if the node has no room.
-    fn try_request(&mut self, request: Request) -> Option<Request> {
+    fn try_request(&mut self, request: SessionRequest) -> Option<SessionRequest> {
         match request {
-            Request::Join {
+            SessionRequest::Join {
                 member,
                 mailbox,
                 reply,
@@ -186,7 +186,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 let Member { group, pid } = member.clone();
                 match self.command(Input::JoinGroup { pid, group }) {
                     Err(Rejected::QueueFull { .. }) => {
-                        return Some(Request::Join {
+                        return Some(SessionRequest::Join {
                             member,
                             mailbox,
                             reply,
@@ -201,15 +201,15 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     }
                 }
             }
-            Request::Leave { member, died } => {
+            SessionRequest::Leave { member, died } => {
                 let Member { group, pid } = member.clone();
                 if let Err(Rejected::QueueFull { .. }) =
                     self.command(Input::LeaveGroup { pid, group, died })
                 {
-                    return Some(Request::Leave { member, died });
+                    return Some(SessionRequest::Leave { member, died });
                 }
             }
-            Request::Multicast {
+            SessionRequest::Multicast {
                 member,
                 payload,
                 permit,
@@ -225,7 +225,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 };
                 match self.command(input) {
                     Err(Rejected::QueueFull { .. }) => {
-                        return Some(Request::Multicast {
+                        return Some(SessionRequest::Multicast {
                             member,
                             payload,
                             permit,

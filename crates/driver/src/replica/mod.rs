@@ -20,7 +20,7 @@ use tokio::time::timeout;
 
 use crate::Node;
 pub use error::{ApplyError, OpenError};
-use task::{Request, Ticket};
+use task::{ReplicaRequest, Ticket};
 
 /// Maximum number of concurrent commands of one process; further ones wait.
 const WAITING_MAX: usize = 4096;
@@ -139,7 +139,7 @@ impl<S: State> IntoFuture for Replication<S> {
 
 /// A handle to this node's replica. Clones refer to the same one; it ends when the last is dropped.
 pub struct Replica<S: State> {
-    requests: mpsc::UnboundedSender<Request<S>>,
+    requests: mpsc::UnboundedSender<ReplicaRequest<S>>,
     changes: watch::Receiver<u64>,
     waiting: Arc<Semaphore>,
     timeout: Duration,
@@ -175,14 +175,14 @@ impl<S: State> Replica<S> {
         let _permit = self.waiting.acquire().await;
         let ticket = Ticket::new();
         let (reply, mut answer) = oneshot::channel();
-        self.request(Request::Apply {
+        self.request(ReplicaRequest::Apply {
             ticket,
             command,
             reply,
         })?;
         let Ok(reply) = timeout(self.timeout, &mut answer).await else {
             let (withdrawn, answer) = oneshot::channel();
-            self.request(Request::Withdraw { ticket, withdrawn })?;
+            self.request(ReplicaRequest::Withdraw { ticket, withdrawn })?;
             return Err(answer.await.unwrap_or(ApplyError::Ended));
         };
         let reply = reply.map_err(|_| ApplyError::Ended)?;
@@ -231,7 +231,7 @@ impl<S: State> Replica<S> {
 
     async fn change_replica(&self, node: u32, is_replica: bool) -> Result<(), ApplyError> {
         let (done, committed) = oneshot::channel();
-        self.request(Request::ChangeReplica {
+        self.request(ReplicaRequest::ChangeReplica {
             node,
             is_replica,
             done,
@@ -257,14 +257,14 @@ impl<S: State> Replica<S> {
             // The caller may be gone.
             let _ = reply.send(read(state));
         };
-        self.request(Request::Query {
+        self.request(ReplicaRequest::Query {
             query: Box::new(query),
             linearizable,
         })?;
         answer.await.map_err(|_| ApplyError::Ended)
     }
 
-    fn request(&self, request: Request<S>) -> Result<(), ApplyError> {
+    fn request(&self, request: ReplicaRequest<S>) -> Result<(), ApplyError> {
         self.requests.send(request).map_err(|_| ApplyError::Ended)
     }
 }

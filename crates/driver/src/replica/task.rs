@@ -43,7 +43,7 @@ impl Ticket {
 pub(super) type Query<S> = Box<dyn FnOnce(&S) + Send>;
 
 /// A caller's request.
-pub(super) enum Request<S> {
+pub(super) enum ReplicaRequest<S> {
     Apply {
         ticket: Ticket,
         command: Vec<u8>,
@@ -130,7 +130,7 @@ type Written = (Disk, Result<u64, (io::Error, Vec<Record>)>);
 /// Joins the replica's group and starts its task.
 pub(super) async fn start<S: State>(
     settings: Replication<S>,
-    requests: mpsc::UnboundedReceiver<Request<S>>,
+    requests: mpsc::UnboundedReceiver<ReplicaRequest<S>>,
     changes: watch::Sender<u64>,
 ) -> Result<(), OpenError> {
     let Replication {
@@ -253,7 +253,7 @@ async fn send_parts(session: &GroupSender, message: &[u8]) -> Result<(), crate::
 }
 
 impl<S: State> Task<S> {
-    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<Request<S>>) {
+    async fn run(mut self, mut requests: mpsc::UnboundedReceiver<ReplicaRequest<S>>) {
         loop {
             let deadline = self.replica.poll_timeout().map(|at| self.started + at);
             let deadline = deadline.into_iter().chain(self.retry_at).min();
@@ -351,9 +351,9 @@ impl<S: State> Task<S> {
         }
     }
 
-    fn on_request(&mut self, request: Request<S>) {
+    fn on_request(&mut self, request: ReplicaRequest<S>) {
         match request {
-            Request::Apply {
+            ReplicaRequest::Apply {
                 ticket,
                 command,
                 reply,
@@ -362,7 +362,7 @@ impl<S: State> Task<S> {
                 self.numbers.insert(ticket, number);
                 self.callers.insert(number, (ticket, reply));
             }
-            Request::Withdraw { ticket, withdrawn } => {
+            ReplicaRequest::Withdraw { ticket, withdrawn } => {
                 let number = self.numbers.remove(&ticket);
                 let is_unsent = number.is_some_and(|number| {
                     self.callers.remove(&number);
@@ -375,7 +375,7 @@ impl<S: State> Task<S> {
                     ApplyError::Unknown
                 });
             }
-            Request::Query {
+            ReplicaRequest::Query {
                 query,
                 linearizable: true,
             } => {
@@ -383,7 +383,7 @@ impl<S: State> Task<S> {
                 self.reads.insert(self.last_read, query);
                 self.replica.read(self.now(), self.last_read);
             }
-            Request::ChangeReplica {
+            ReplicaRequest::ChangeReplica {
                 node,
                 is_replica,
                 done,
@@ -392,7 +392,7 @@ impl<S: State> Task<S> {
                 self.replica_changes.push((node, is_replica, done));
                 self.replica.change_replica(node, is_replica);
             }
-            Request::Query {
+            ReplicaRequest::Query {
                 query,
                 linearizable: false,
             } => query(&self.replica.state().state),

@@ -7,7 +7,7 @@ use ringwright_config::lint::Cluster;
 use ringwright_config::{Config, Node, Transport};
 
 use super::cache::Cache;
-use super::event::Event;
+use super::event::LogEvent;
 use super::host::{self, Host};
 use super::input::{Content, Entry, Input, Place};
 use super::names::drop_shared;
@@ -70,7 +70,7 @@ impl Case {
         for host in &hosts {
             names.extend(host.id.zip(host.name.clone()));
             let own = host.log.iter().filter_map(|entry| match &entry.event {
-                Event::OwnAddress { address, .. } => Some(address.clone()),
+                LogEvent::OwnAddress { address, .. } => Some(address.clone()),
                 _ => None,
             });
             addresses.extend(
@@ -118,10 +118,10 @@ impl Case {
 
     /// Returns true if a log, a tool or a file shows that the nodes use knet.
     pub(super) fn uses_knet(&self) -> bool {
-        let is_knet = |event: &Event| {
+        let is_knet = |event: &LogEvent| {
             matches!(
                 event,
-                Event::Link { .. } | Event::NoLinks(_) | Event::LongPacketsLost(_)
+                LogEvent::Link { .. } | LogEvent::NoLinks(_) | LogEvent::LongPacketsLost(_)
             )
         };
         let shows = |host: &Host| {
@@ -333,7 +333,7 @@ impl Case {
                 .all()
                 .map(|members| members.keys().copied().collect()),
             None => host.log.iter().rev().find_map(|entry| match &entry.event {
-                Event::Members(members) => Some(members.clone()),
+                LogEvent::Members(members) => Some(members.clone()),
                 _ => None,
             }),
         };
@@ -353,7 +353,7 @@ impl Case {
     /// Returns when another node first noticed, before the outage, that a link to this one was down.
     pub(super) fn first_down(&self, node: u32) -> Option<Moment> {
         let others = self.hosts.iter().filter(|host| host.id != Some(node));
-        let is_down = move |event: &Event| matches!(event, Event::Link { node: peer, up: false, .. } if *peer == node);
+        let is_down = move |event: &LogEvent| matches!(event, LogEvent::Link { node: peer, up: false, .. } if *peer == node);
         let all = others.flat_map(|host| host.entries(is_down));
         let recent = all.filter(|entry| self.is_recent(entry.at, 20.0));
         recent
@@ -370,17 +370,17 @@ impl Case {
             let mut down = None;
             for entry in &host.log {
                 match &entry.event {
-                    Event::Link {
+                    LogEvent::Link {
                         node: peer,
                         up: false,
                         ..
                     } if *peer == node => down = Some(entry),
-                    Event::Link {
+                    LogEvent::Link {
                         node: peer,
                         up: true,
                         ..
                     } if *peer == node => down = None,
-                    Event::NoToken(silence) if self.is_recent(entry.at, 20.0) => {
+                    LogEvent::NoToken(silence) if self.is_recent(entry.at, 20.0) => {
                         let Some((entry, from, to)) =
                             down.and_then(|down| Some((down, down.at?, entry.at?)))
                         else {
@@ -479,26 +479,26 @@ pub(super) fn losses(host: &Host) -> Vec<Loss<'_>> {
     let mut losses: Vec<Loss<'_>> = Vec::new();
     let mut members = BTreeSet::new();
     let mut token_lost = false;
-    let lists_members = host.has_event(|event| matches!(event, Event::Members(_)));
+    let lists_members = host.has_event(|event| matches!(event, LogEvent::Members(_)));
     let is_excerpt = !host.has_event(shows_departures);
     for entry in &host.log {
         match &entry.event {
-            Event::Members(now) => {
+            LogEvent::Members(now) => {
                 members.clone_from(now);
                 // Before 3.1 the members come after the ring.
                 if let Some(last) = losses.last_mut().filter(|last| last.members.is_empty()) {
                     last.members.clone_from(now);
                 }
             }
-            Event::NoToken(_) | Event::TokenLost => token_lost = true,
-            Event::Vanished(nodes) => {
+            LogEvent::NoToken(_) | LogEvent::TokenLost => token_lost = true,
+            LogEvent::Vanished(nodes) => {
                 let is_it =
                     |last: &&mut Loss<'_>| nodes.is_empty() || !last.left.is_disjoint(nodes);
                 if let Some(last) = losses.last_mut().filter(is_it) {
                     last.orderly = false;
                 }
             }
-            Event::Ring { joined, left, .. } => {
+            LogEvent::Ring { joined, left, .. } => {
                 if !lists_members {
                     members.extend(joined);
                     members.extend(entry.event.representative().or(host.id));
@@ -540,13 +540,13 @@ fn current_losses(host: &Host) -> Vec<Loss<'_>> {
 }
 
 /// Returns true for messages beside which a log would also say that a node left without a leave message.
-fn shows_departures(event: &Event) -> bool {
+fn shows_departures(event: &LogEvent) -> bool {
     !matches!(
         event,
-        Event::Ring { .. }
-            | Event::Members(_)
-            | Event::Quorate(_)
-            | Event::Link { .. }
-            | Event::NoLinks(_)
+        LogEvent::Ring { .. }
+            | LogEvent::Members(_)
+            | LogEvent::Quorate(_)
+            | LogEvent::Link { .. }
+            | LogEvent::NoLinks(_)
     )
 }

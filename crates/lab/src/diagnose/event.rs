@@ -10,7 +10,7 @@ use super::tools::pattern;
 
 /// An event of the cluster, from a log message. Nodes are given by id.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Event {
+pub(super) enum LogEvent {
     /// corosync starts.
     Starts,
     /// corosync has exited by itself; `Some` is the status of a failure.
@@ -100,7 +100,7 @@ pub(super) enum Event {
     Message(String),
 }
 
-type Read = fn(&Captures<'_>) -> Option<Event>;
+type Read = fn(&Captures<'_>) -> Option<LogEvent>;
 type Table = Vec<(Regex, Read)>;
 
 fn compiled<const N: usize>(all: [(&str, Read); N]) -> Table {
@@ -112,30 +112,32 @@ fn compiled<const N: usize>(all: [(&str, Read); N]) -> Table {
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
     let all: [(&str, Read); 36] = [
         (r"^Totem is unable to form a cluster", |_| {
-            Some(Event::Isolated)
+            Some(LogEvent::Isolated)
         }),
         (
             r"^Corosync Cluster Engine \S+ starting up|^Corosync Cluster Engine \('.*'\): started",
-            |_| Some(Event::Starts),
+            |_| Some(LogEvent::Starts),
         ),
         (r"^Corosync Cluster Engine exiting normally", |_| {
-            Some(Event::Ended(None))
+            Some(LogEvent::Ended(None))
         }),
         (
             r"^Corosync Cluster Engine exiting with status (\d+)",
-            |it| Some(Event::Ended(it[1].parse().ok())),
+            |it| Some(LogEvent::Ended(it[1].parse().ok())),
         ),
-        (r"^Node was shut down by a signal", |_| Some(Event::Stopped)),
+        (r"^Node was shut down by a signal", |_| {
+            Some(LogEvent::Stopped)
+        }),
         (r"^Token has not been received in (\d+) ms", |it| {
-            Some(Event::NoToken(it[1].parse().ok()?))
+            Some(LogEvent::NoToken(it[1].parse().ok()?))
         }),
         (r"^A processor failed, forming new configuration", |_| {
-            Some(Event::TokenLost)
+            Some(LogEvent::TokenLost)
         }),
         (
             r"^A new membership \((.*)\) was formed\. Members(?: joined:([\d ]+))?(?: *left:([\d ]+))?",
             |it| {
-                Some(Event::Ring {
+                Some(LogEvent::Ring {
                     id: it[1].to_owned(),
                     joined: nodes(it, 2),
                     left: nodes(it, 3),
@@ -143,75 +145,75 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             },
         ),
         (r"^(?:Sync members|Members)\[\d+\]: ([\d ]+)", |it| {
-            Some(Event::Members(nodes(it, 1)))
+            Some(LogEvent::Members(nodes(it, 1)))
         }),
         (
             r"^Failed to receive the leave message(?:\. failed: ([\d ]+))?",
-            |it| Some(Event::Vanished(nodes(it, 1))),
+            |it| Some(LogEvent::Vanished(nodes(it, 1))),
         ),
         (r"^Completed service synchronization", |_| {
-            Some(Event::Ready)
+            Some(LogEvent::Ready)
         }),
         (r"^Retransmit List: (.*)", |it| {
             let numbers = it[1].split_whitespace();
-            Some(Event::Retransmits(
+            Some(LogEvent::Retransmits(
                 numbers
                     .filter_map(|number| u32::from_str_radix(number, 16).ok())
                     .collect(),
             ))
         }),
-        (r"^FAILED TO RECEIVE", |_| Some(Event::CannotReceive)),
+        (r"^FAILED TO RECEIVE", |_| Some(LogEvent::CannotReceive)),
         (r"host: (\d+) link: (\d+) is (down|up)", |it| {
-            Some(Event::Link {
+            Some(LogEvent::Link {
                 node: it[1].parse().ok()?,
                 link: it[2].parse().ok()?,
                 up: &it[3] == "up",
             })
         }),
         (r"host: (\d+) has no active links", |it| {
-            Some(Event::NoLinks(it[1].parse().ok()?))
+            Some(LogEvent::NoLinks(it[1].parse().ok()?))
         }),
         (r"^Marking ringid (\d+) interface \S+ FAULTY", |it| {
-            Some(Event::Interface {
+            Some(LogEvent::Interface {
                 ring: it[1].parse().ok()?,
                 up: false,
             })
         }),
         (r"^Automatically recovered ring (\d+)", |it| {
-            Some(Event::Interface {
+            Some(LogEvent::Interface {
                 ring: it[1].parse().ok()?,
                 up: true,
             })
         }),
         (r"^The network interface is down", |_| {
-            Some(Event::InterfaceGone)
+            Some(LogEvent::InterfaceGone)
         }),
         (
             r"Unable to decrypt packet from \[?([^\]\s]+?)\]?:\d+ (?:\(size (\d+)\))?",
             |it| {
-                Some(Event::Unreadable {
+                Some(LogEvent::Unreadable {
                     sender: Some(it[1].to_owned()),
                     len: it.get(2).and_then(|len| len.as_str().parse().ok()),
                 })
             },
         ),
         (r"invalid digest|Digest does not match", |_| {
-            Some(Event::OtherDigest)
+            Some(LogEvent::OtherDigest)
         }),
         (r"\(decrypt\) failed|Unable to finalize decrypt", |_| {
-            Some(Event::OtherCipher)
+            Some(LogEvent::OtherCipher)
         }),
         (
             r"^Message received from (\S+) has bad magic number \(probably sent by .*Kronosnet",
-            |it| Some(Event::OtherTransport(it[1].to_owned())),
+            |it| Some(LogEvent::OtherTransport(it[1].to_owned())),
         ),
         (r"Packet rejected from \[?([^\]\s]+?)\]?:\d+", |it| {
-            Some(Event::OtherSender(it[1].to_owned()))
+            Some(LogEvent::OtherSender(it[1].to_owned()))
         }),
         (
             r"^Configured link number (\d+): local addr: ([^,\s]+)(?:, port=(\d+))?",
             |it| {
-                Some(Event::OwnAddress {
+                Some(LogEvent::OwnAddress {
                     link: it[1].parse().ok()?,
                     address: it[2].to_owned(),
                     port: it.get(3).and_then(|port| port.as_str().parse().ok()),
@@ -219,7 +221,7 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             },
         ),
         (r"^The network interface \[(.*)\] is now up", |it| {
-            Some(Event::OwnAddress {
+            Some(LogEvent::OwnAddress {
                 link: 0,
                 address: it[1].to_owned(),
                 port: None,
@@ -227,15 +229,15 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         }),
         (
             r"Unable to bind listener socket: Address already in use",
-            |_| Some(Event::PortTaken),
+            |_| Some(LogEvent::PortTaken),
         ),
         (r"^This node is within the (non-)?primary", |it| {
-            Some(Event::Quorate(it.get(1).is_none()))
+            Some(LogEvent::Quorate(it.get(1).is_none()))
         }),
         (
             r"^Waiting for all cluster members\. Current votes: (\d+) expected_votes: (\d+)",
             |it| {
-                Some(Event::WaitsForAll {
+                Some(LogEvent::WaitsForAll {
                     votes: it[1].parse().ok()?,
                     expected: it[2].parse().ok()?,
                 })
@@ -243,22 +245,22 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
         ),
         (
             r"^waiting for quorum device|^lost contact with quorum device",
-            |_| Some(Event::WaitsForDevice),
+            |_| Some(LogEvent::WaitsForDevice),
         ),
         (r"^Config reload requested by node (\d+)", |it| {
-            Some(Event::Reload(it[1].parse().ok()?))
+            Some(LogEvent::Reload(it[1].parse().ok()?))
         }),
         (
             r"^((?:Cannot configure new interface definitions|Unable to create temporary icmap).*)",
-            |it| Some(Event::ReloadRefused(it[1].to_owned())),
+            |it| Some(LogEvent::ReloadRefused(it[1].to_owned())),
         ),
         (r"^Unable to reload config file: (.*)", |it| {
-            Some(Event::ReloadRefused(it[1].to_owned()))
+            Some(LogEvent::ReloadRefused(it[1].to_owned()))
         }),
         (
             r"^Received config version \((\d+)\) is different than my config version \((\d+)\)",
             |it| {
-                Some(Event::OldFile {
+                Some(LogEvent::OldFile {
                     newest: it[1].parse().ok()?,
                     own: it[2].parse().ok()?,
                 })
@@ -268,18 +270,18 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             r"was not scheduled .*?for ([\d.]+) ms|^Process pause detected for (\d+) ms",
             |it| {
                 let time = it.get(1).or_else(|| it.get(2))?;
-                Some(Event::Paused(time.as_str().parse().ok()?))
+                Some(LogEvent::Paused(time.as_str().parse().ok()?))
             },
         ),
         (
             r"possible MTU misconfiguration(?:.* for host (\d+))?",
             |it| {
                 let node = it.get(1).and_then(|node| node.as_str().parse().ok());
-                Some(Event::LongPacketsLost(node))
+                Some(LogEvent::LongPacketsLost(node))
             },
         ),
         (r"^Can't connect to qnetd host|^Connect timeout", |_| {
-            Some(Event::DeviceUnreachable)
+            Some(LogEvent::DeviceUnreachable)
         }),
     ];
     compiled(all)
@@ -290,15 +292,15 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
     let all: [(&str, Read); 10] = [
         (
             r"^corosync\.service: Main process exited, code=exited, status=([1-9]\d*)",
-            |it| Some(Event::Ended(it[1].parse().ok())),
+            |it| Some(LogEvent::Ended(it[1].parse().ok())),
         ),
         (r"Killed process \d+ \((corosync|ringwrightd)\)", |_| {
-            Some(Event::Died("the kernel killed it, out of memory".into()))
+            Some(LogEvent::Died("the kernel killed it, out of memory".into()))
         }),
         (
             r"^corosync\.service: Main process exited, code=(killed|dumped), status=(\S+)",
             |it| {
-                Some(Event::Died(format!(
+                Some(LogEvent::Died(format!(
                     "its process was {} by {}",
                     if &it[1] == "dumped" {
                         "crashed"
@@ -311,26 +313,26 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
         ),
         (
             r"^corosync\.service: (?:A process of this unit has been killed by the OOM killer|Failed with result 'oom-kill')",
-            |_| Some(Event::Died("the kernel killed it, out of memory".into())),
+            |_| Some(LogEvent::Died("the kernel killed it, out of memory".into())),
         ),
         (r"^corosync\.service: Watchdog timeout", |_| {
-            Some(Event::Died("systemd's watchdog killed it".into()))
+            Some(LogEvent::Died("systemd's watchdog killed it".into()))
         }),
         (
             r"^Stopping (?:corosync\.service|Corosync Cluster Engine)",
-            |_| Some(Event::Stopped),
+            |_| Some(LogEvent::Stopped),
         ),
-        (r"^Linux version ", |_| Some(Event::Boots)),
+        (r"^Linux version ", |_| Some(LogEvent::Boots)),
         (r"Can't connect to qnetd host|Connect timeout", |_| {
-            Some(Event::DeviceUnreachable)
+            Some(LogEvent::DeviceUnreachable)
         }),
         (
             r"Operation '?(?:reboot|off)'? .*?targeting (\S+) .*: OK",
-            |it| Some(Event::Fenced(it[1].to_owned())),
+            |it| Some(LogEvent::Fenced(it[1].to_owned())),
         ),
         (
             r"^Operation '?(?:reboot|off)'? \[\d+\] for host '([^']+)' .*: OK",
-            |it| Some(Event::Fenced(it[1].to_owned())),
+            |it| Some(LogEvent::Fenced(it[1].to_owned())),
         ),
     ];
     compiled(all)
@@ -342,26 +344,26 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
         (
             r"its config_version (\d+) is older than the cluster's (\d+)",
             |it| {
-                Some(Event::OldFile {
+                Some(LogEvent::OldFile {
                     newest: it[2].parse().ok()?,
                     own: it[1].parse().ok()?,
                 })
             },
         ),
-        (r"^node \d+ \(.*\) of ", |_| Some(Event::Starts)),
-        (r"^(?:SIGTERM|SIGINT): leaving", |_| Some(Event::Stopped)),
+        (r"^node \d+ \(.*\) of ", |_| Some(LogEvent::Starts)),
+        (r"^(?:SIGTERM|SIGINT): leaving", |_| Some(LogEvent::Stopped)),
         (r"^ring \S+: members\[\d+\]: ([\d ]+)", |it| {
-            Some(Event::Members(nodes(it, 1)))
+            Some(LogEvent::Members(nodes(it, 1)))
         }),
         (r"^ring \S+: members.*joined\[[1-9]\d*\]: ([\d ]+)", |it| {
-            Some(Event::Ring {
+            Some(LogEvent::Ring {
                 id: String::new(),
                 joined: nodes(it, 1),
                 left: BTreeSet::new(),
             })
         }),
         (r"^left\[\d+\]: ([\d ]+)", |it| {
-            Some(Event::Ring {
+            Some(LogEvent::Ring {
                 id: String::new(),
                 joined: BTreeSet::new(),
                 left: nodes(it, 1),
@@ -369,44 +371,44 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
         }),
         (
             r"^looking for members: (?:the token was lost|the host of node|some (?:nodes )?did not agree)",
-            |_| Some(Event::TokenLost),
+            |_| Some(LogEvent::TokenLost),
         ),
         (r"this partition has (no )?quorum", |it| {
-            Some(Event::Quorate(it.get(1).is_none()))
+            Some(LogEvent::Quorate(it.get(1).is_none()))
         }),
         (r"services are synchronised and ready", |_| {
-            Some(Event::Ready)
+            Some(LogEvent::Ready)
         }),
         (r"^link (\d+) to node (\d+).* (has failed|works)", |it| {
-            Some(Event::Link {
+            Some(LogEvent::Link {
                 node: it[2].parse().ok()?,
                 link: it[1].parse().ok()?,
                 up: &it[3] == "works",
             })
         }),
         (r"^no link to node (\d+) works", |it| {
-            Some(Event::NoLinks(it[1].parse().ok()?))
+            Some(LogEvent::NoLinks(it[1].parse().ok()?))
         }),
         (
             r"packets dropped on link \d+, the last from (\S+): its key",
             |it| {
                 let (sender, len) = (Some(it[1].to_owned()), None);
-                Some(Event::Unreadable { sender, len })
+                Some(LogEvent::Unreadable { sender, len })
             },
         ),
         (
             r"^the node's address is gone from this machine|has lost its address",
-            |_| Some(Event::Unplugged),
+            |_| Some(LogEvent::Unplugged),
         ),
         (
             r"^the changed configuration is not used, the old one stays in force: (.*)",
-            |it| Some(Event::ReloadRefused(it[1].to_owned())),
+            |it| Some(LogEvent::ReloadRefused(it[1].to_owned())),
         ),
         (r"^this process (?:stood still|was paused)", |_| {
-            Some(Event::Paused(0.0))
+            Some(LogEvent::Paused(0.0))
         }),
         (r"^this node has missed messages for too long", |_| {
-            Some(Event::CannotReceive)
+            Some(LogEvent::CannotReceive)
         }),
     ];
     compiled(all)
@@ -423,7 +425,7 @@ fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
         .collect()
 }
 
-impl Event {
+impl LogEvent {
     /// Returns the member that a ring's id names, since corosync 3: the one with the lowest id.
     pub(super) fn representative(&self) -> Option<u32> {
         let Self::Ring { id, .. } = self else {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::input::{Content, Entry, Input, Piece, Place};
 use super::merge;
 use super::names::drop_shared;
@@ -82,7 +82,7 @@ impl Host {
             self.log = merge::united(std::mem::take(&mut self.log));
             // The journal may hold each message twice. Only requests for lost messages are often repeated at once.
             self.log.dedup_by(|one, other| {
-                let is_request = matches!(one.event, Event::Retransmits(_));
+                let is_request = matches!(one.event, LogEvent::Retransmits(_));
                 !is_request && one.event == other.event && at(one.at) - at(other.at) < 0.001
             });
         }
@@ -106,7 +106,7 @@ impl Host {
     fn is_elsewhere(&self, other: &Self) -> bool {
         let address = |host: &Self| {
             host.log.iter().rev().find_map(|entry| match &entry.event {
-                Event::OwnAddress {
+                LogEvent::OwnAddress {
                     link: 0, address, ..
                 } => Some(address.clone()),
                 _ => None,
@@ -123,9 +123,9 @@ impl Host {
         for entry in &self.log {
             named.extend(entry.event.representative());
             match &entry.event {
-                Event::Members(nodes) => named.extend(nodes),
-                Event::Ring { joined, left, .. } => named.extend(joined.iter().chain(left)),
-                Event::NoLinks(node) => {
+                LogEvent::Members(nodes) => named.extend(nodes),
+                LogEvent::Ring { joined, left, .. } => named.extend(joined.iter().chain(left)),
+                LogEvent::NoLinks(node) => {
                     named.insert(*node);
                 }
                 _ => {}
@@ -142,13 +142,13 @@ impl Host {
     /// Returns the entries of the log that `is` accepts.
     pub(super) fn entries<'a>(
         &'a self,
-        is: impl Fn(&Event) -> bool + 'a,
+        is: impl Fn(&LogEvent) -> bool + 'a,
     ) -> impl DoubleEndedIterator<Item = &'a Entry> {
         self.log.iter().filter(move |entry| is(&entry.event))
     }
 
     /// Returns true if the log has an entry that `is` accepts.
-    pub(super) fn has_event(&self, is: impl Fn(&Event) -> bool) -> bool {
+    pub(super) fn has_event(&self, is: impl Fn(&LogEvent) -> bool) -> bool {
         self.log.iter().any(|entry| is(&entry.event))
     }
 }
@@ -231,8 +231,8 @@ fn align(hosts: &mut [Host]) {
 }
 
 /// Returns true if a message names a node as another one than that of the log.
-fn is_peer(event: &Event, id: u32) -> bool {
-    matches!(event, Event::Link { node, .. } | Event::NoLinks(node) if *node == id)
+fn is_peer(event: &LogEvent, id: u32) -> bool {
+    matches!(event, LogEvent::Link { node, .. } | LogEvent::NoLinks(node) if *node == id)
 }
 
 /// Returns the host's name according to the piece itself.
@@ -298,13 +298,13 @@ mod tests {
             place: Place { file: 0, line: 1 },
             event,
         };
-        let of = |events: Vec<Event>| {
+        let of = |events: Vec<LogEvent>| {
             let log: Vec<Entry> = events.into_iter().map(entry).collect();
             id_in_log(&log)
         };
-        let all = || Event::Members([1, 2, 3].into());
-        assert_eq!(of(vec![all(), Event::Members([2].into())]), Some(2));
-        let ring = Event::Ring {
+        let all = || LogEvent::Members([1, 2, 3].into());
+        assert_eq!(of(vec![all(), LogEvent::Members([2].into())]), Some(2));
+        let ring = LogEvent::Ring {
             id: String::new(),
             joined: [2, 3].into(),
             left: BTreeSet::new(),

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use regex::Regex;
 use ringwright_command::STDIN;
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::line::Line;
 use super::paste;
 use super::service::{Service, State};
@@ -41,7 +41,7 @@ pub(super) struct Place {
 pub(super) struct Entry {
     pub(super) at: Option<Moment>,
     pub(super) place: Place,
-    pub(super) event: Event,
+    pub(super) event: LogEvent,
 }
 
 /// The content of one piece of a file.
@@ -221,7 +221,7 @@ impl Input {
 fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
     let is_it = |entry: &Entry| {
         let took = refused.zip(entry.at).map(|(refused, at)| refused.since(at));
-        entry.event == Event::Starts && took.is_none_or(|seconds| seconds <= START_MAX)
+        entry.event == LogEvent::Starts && took.is_none_or(|seconds| seconds <= START_MAX)
     };
     if let Some(start) = entries.iter().rposition(is_it) {
         entries.remove(start);
@@ -262,7 +262,7 @@ struct Reader<'a> {
     cut: Option<usize>,
     service: Service,
     /// How the service ended. The next message of the log names the host.
-    ended: Option<(Place, Option<Moment>, Event)>,
+    ended: Option<(Place, Option<Moment>, LogEvent)>,
 }
 
 impl Reader<'_> {
@@ -275,7 +275,7 @@ impl Reader<'_> {
             return self.start(place, Content::Missing(missing));
         }
         if tools::lacks_space(line) {
-            let event = Event::Error(NO_SPACE.to_owned());
+            let event = LogEvent::Error(NO_SPACE.to_owned());
             return self.entry(place, &Line::parse(""), event);
         }
         match self.service.read(line) {
@@ -342,7 +342,7 @@ impl Reader<'_> {
         }
         self.add_end(parsed.host);
         let is_cut = self.cut.is_some_and(|width| line.chars().count() >= width);
-        for event in Event::parse(&parsed) {
+        for event in LogEvent::parse(&parsed) {
             let event = if is_cut {
                 self.whole(event)
             } else {
@@ -368,36 +368,36 @@ impl Reader<'_> {
     }
 
     /// Corrects the event of a line that was cut off; `None` if it can't be known.
-    fn whole(&mut self, event: Event) -> Option<Event> {
+    fn whole(&mut self, event: LogEvent) -> Option<LogEvent> {
         match event {
-            Event::Ring { id, .. } => self.cut_ring(id),
-            Event::Vanished(_) => Some(Event::Vanished(BTreeSet::new())),
-            Event::Members(_) | Event::OwnAddress { .. } => None,
+            LogEvent::Ring { id, .. } => self.cut_ring(id),
+            LogEvent::Vanished(_) => Some(LogEvent::Vanished(BTreeSet::new())),
+            LogEvent::Members(_) | LogEvent::OwnAddress { .. } => None,
             event => Some(event),
         }
     }
 
     /// Returns a ring whose changes were cut off: since corosync 3.1, the lists of members before it show them.
-    fn cut_ring(&mut self, id: String) -> Option<Event> {
+    fn cut_ring(&mut self, id: String) -> Option<LogEvent> {
         let Some(Content::Log(entries)) = self.last() else {
             return None;
         };
         let (last, before) = entries.split_last()?;
-        let Event::Members(now) = &last.event else {
+        let LogEvent::Members(now) = &last.event else {
             return None;
         };
         let before = before.iter().rev().find_map(|entry| match &entry.event {
-            Event::Members(members) => Some(members),
+            LogEvent::Members(members) => Some(members),
             _ => None,
         })?;
-        Some(Event::Ring {
+        Some(LogEvent::Ring {
             id,
             joined: now - before,
             left: before - now,
         })
     }
 
-    fn entry(&mut self, place: Place, line: &Line<'_>, event: Event) {
+    fn entry(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
         let is_same = self.is_open
             && self
@@ -414,8 +414,8 @@ impl Reader<'_> {
             let before = entries.iter().rev().find_map(|entry| entry.at);
             let at = line.at.map(|at| at.after(before));
             match event {
-                Event::Ended(Some(RUNS_ALREADY_STATUS)) => return,
-                Event::Error(ref text) | Event::Message(ref text)
+                LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => return,
+                LogEvent::Error(ref text) | LogEvent::Message(ref text)
                     if text.contains(RUNS_ALREADY) =>
                 {
                     drop_last_start(entries, at);

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::input::Entry;
 
 /// Copies of a message may differ by this many seconds, as not every log has fractions.
@@ -23,7 +23,7 @@ pub(super) struct Rings(BTreeMap<String, f64>);
 impl Rings {
     pub(super) fn add(&mut self, log: &[Entry]) {
         let rings = log.iter().filter_map(|entry| match &entry.event {
-            Event::Ring { id, .. } if !id.is_empty() => Some((id.clone(), entry.at?.0)),
+            LogEvent::Ring { id, .. } if !id.is_empty() => Some((id.clone(), entry.at?.0)),
             _ => None,
         });
         self.0.extend(rings);
@@ -109,7 +109,7 @@ fn is_continued(before: &[Entry], part: &[Entry]) -> bool {
 
 /// Returns the number in a ring's id: `1.1f` since corosync 3, `192.168.56.2:1532` before.
 fn ring_number(entry: &Entry) -> Option<u64> {
-    let Event::Ring { id, .. } = &entry.event else {
+    let LogEvent::Ring { id, .. } = &entry.event else {
         return None;
     };
     match id.rsplit_once(':') {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::input::{Content, Entry, Input, Piece};
 use super::signs::{id_in_log, own_id, own_part};
 use super::time::Moment;
@@ -31,20 +31,20 @@ impl<'a> Writer<'a> {
             ids.extend(id_in_log(log.iter().copied()));
         }
         let addresses = log.iter().filter_map(|entry| match &entry.event {
-            Event::OwnAddress {
+            LogEvent::OwnAddress {
                 address, link: 0, ..
             } => Some(address.as_str()),
             _ => None,
         });
         // These come from the kernel, systemd and Pacemaker.
-        let is_other = |event: &Event| {
+        let is_other = |event: &LogEvent| {
             matches!(
                 event,
-                Event::Died(_)
-                    | Event::Boots
-                    | Event::Fenced(_)
-                    | Event::Stopped
-                    | Event::DeviceUnreachable
+                LogEvent::Died(_)
+                    | LogEvent::Boots
+                    | LogEvent::Fenced(_)
+                    | LogEvent::Stopped
+                    | LogEvent::DeviceUnreachable
             )
         };
         let messages = log.iter().filter(|entry| !is_other(&entry.event));

@@ -4,7 +4,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::time::Moment;
 use super::tools::pattern;
 
@@ -13,7 +13,7 @@ use super::tools::pattern;
 pub(super) enum State {
     /// It has not been started since the host's start.
     Off,
-    Ended(Option<Moment>, Event),
+    Ended(Option<Moment>, LogEvent),
 }
 
 /// Reads the head line by line.
@@ -49,10 +49,10 @@ impl Service {
         if let Some(found) = ACTIVE.captures(line) {
             let since = found.get(3).map(|since| since.as_str());
             let at = since.and_then(|since| Some(Moment::parse(since)?.0));
-            let died = |how: &str| Some(State::Ended(at, Event::Died(how.to_owned())));
+            let died = |how: &str| Some(State::Ended(at, LogEvent::Died(how.to_owned())));
             return match (&found[1], found.get(2).map(|result| result.as_str())) {
                 ("inactive", _) if since.is_none() => Some(State::Off),
-                ("inactive", _) => Some(State::Ended(at, Event::Ended(None))),
+                ("inactive", _) => Some(State::Ended(at, LogEvent::Ended(None))),
                 (_, Some("oom-kill")) => died("the kernel killed it, out of memory"),
                 (_, Some("watchdog")) => died("systemd's watchdog killed it"),
                 _ => {
@@ -64,9 +64,9 @@ impl Service {
         let found = PROCESS.captures(line).filter(|_| self.has_failed)?;
         self.has_failed = false;
         let event = match &found[1] {
-            "exited" => Event::Ended(found[2].parse().ok()),
-            "killed" => Event::Died(format!("its process was killed by {}", &found[2])),
-            _ => Event::Died(format!("its process was crashed by {}", &found[2])),
+            "exited" => LogEvent::Ended(found[2].parse().ok()),
+            "killed" => LogEvent::Died(format!("its process was killed by {}", &found[2])),
+            _ => LogEvent::Died(format!("its process was crashed by {}", &found[2])),
         };
         Some(State::Ended(self.since, event))
     }

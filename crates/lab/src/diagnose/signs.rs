@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::event::Event;
+use super::event::LogEvent;
 use super::input::{Content, Entry, Piece};
 
 /// Common names of files and directories that are not host names.
@@ -39,21 +39,21 @@ pub(super) fn id_in_log<'a>(log: impl IntoIterator<Item = &'a Entry>) -> Option<
         representatives.extend(entry.event.representative());
         match &entry.event {
             // During shutdown, messages name the node itself, too.
-            Event::Stopped => ends = true,
-            Event::Starts => ends = false,
+            LogEvent::Stopped => ends = true,
+            LogEvent::Starts => ends = false,
             _ if ends => {}
             // The first ring names the node itself as joined.
-            Event::Ring { joined, .. } if always.as_ref() == Some(joined) => {}
-            Event::Members(members) if members.len() == 1 => return members.first().copied(),
-            Event::Members(members) => {
+            LogEvent::Ring { joined, .. } if always.as_ref() == Some(joined) => {}
+            LogEvent::Members(members) if members.len() == 1 => return members.first().copied(),
+            LogEvent::Members(members) => {
                 always = Some(match always {
                     Some(known) => known.intersection(members).copied().collect(),
                     None => members.clone(),
                 });
             }
-            Event::Ring { joined, left, .. } => others.extend(joined.iter().chain(left)),
-            Event::Vanished(nodes) => others.extend(nodes),
-            Event::Link { node, .. } | Event::NoLinks(node) => {
+            LogEvent::Ring { joined, left, .. } => others.extend(joined.iter().chain(left)),
+            LogEvent::Vanished(nodes) => others.extend(nodes),
+            LogEvent::Link { node, .. } | LogEvent::NoLinks(node) => {
                 others.insert(*node);
             }
             _ => {}

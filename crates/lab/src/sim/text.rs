@@ -6,7 +6,7 @@ use anstyle::{AnsiColor, Style};
 use ringwright_sims::Timeline;
 use ringwright_sims::timeline::View;
 
-use crate::story::{self, Event, Kind};
+use crate::story::{self, Kind, StoryEvent};
 
 const BOLD: Style = Style::new().bold();
 const DIM: Style = Style::new().dimmed();
@@ -28,7 +28,7 @@ pub(crate) fn story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::
         "{BOLD}{:>11}    {:<name_width$}  What{BOLD:#}",
         "Time", "Node"
     )?;
-    let wanted = |event: &Event| all || !matches!(event.kind, Kind::Phase | Kind::Process);
+    let wanted = |event: &StoryEvent| all || !matches!(event.kind, Kind::Phase | Kind::Process);
     for event in story::events(timeline).into_iter().filter(wanted) {
         let (style, mark) = match event.kind {
             Kind::Fault => (FAULT, "⚑"),

@@ -26,7 +26,7 @@ pub(crate) enum Kind {
 
 /// An event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Event {
+pub(crate) struct StoryEvent {
     /// Time of the event.
     pub(crate) at: Micros,
     /// Kind of the event.
@@ -38,8 +38,8 @@ pub(crate) struct Event {
 }
 
 /// Returns all events in order of time, with actions before their effects.
-pub(crate) fn events(timeline: &Timeline) -> Vec<Event> {
-    let faults = timeline.faults.iter().map(|fault| Event {
+pub(crate) fn events(timeline: &Timeline) -> Vec<StoryEvent> {
+    let faults = timeline.faults.iter().map(|fault| StoryEvent {
         at: fault.at,
         kind: if is_process_action(&fault.verb) {
             Kind::Process
@@ -49,14 +49,16 @@ pub(crate) fn events(timeline: &Timeline) -> Vec<Event> {
         node: None,
         text: verb(timeline, fault),
     });
-    let alarms = alarms(timeline).into_iter().map(|((at, _), text)| Event {
-        at,
-        kind: Kind::Alarm,
-        node: None,
-        text,
-    });
+    let alarms = alarms(timeline)
+        .into_iter()
+        .map(|((at, _), text)| StoryEvent {
+            at,
+            kind: Kind::Alarm,
+            node: None,
+            text,
+        });
     let lanes = timeline.lanes.iter().flat_map(lane);
-    let mut events: Vec<Event> = faults.chain(lanes).chain(alarms).collect();
+    let mut events: Vec<StoryEvent> = faults.chain(lanes).chain(alarms).collect();
     events.sort_by_key(|event| event.at);
     events
 }
@@ -68,7 +70,7 @@ pub(crate) fn is_process_action(verb: &str) -> bool {
         .any(|work| verb.starts_with(work))
 }
 
-fn lane(lane: &Lane) -> Vec<Event> {
+fn lane(lane: &Lane) -> Vec<StoryEvent> {
     let mut events = Vec::new();
     for pair in lane.spans.windows(2) {
         transition(lane, &pair[0], &pair[1], &mut events);
@@ -77,10 +79,10 @@ fn lane(lane: &Lane) -> Vec<Event> {
 }
 
 /// Adds the events for the transition between two spans.
-fn transition(lane: &Lane, before: &Span, after: &Span, events: &mut Vec<Event>) {
+fn transition(lane: &Lane, before: &Span, after: &Span, events: &mut Vec<StoryEvent>) {
     let mut push = |kind, text: String| {
         let (at, node) = (after.from, Some(lane.node));
-        events.push(Event {
+        events.push(StoryEvent {
             at,
             kind,
             node,

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use super::kernel::SetOutcome;
 use super::revoke::{ARP_DONE, ECHO_CODE, ECHO_DONE, Secret};
 use crate::nftables::{
-    Attribute, Batch, Expression, Family, Header, Hook, Key, Request, remaining_time,
+    Attribute, Batch, Expression, Family, Header, Hook, Key, MessageType, remaining_time,
 };
 
 const TABLE: &str = "ringwright";
@@ -101,17 +101,17 @@ fn clear_revocation(revoked: Instant) -> io::Result<()> {
     for (family, sets) in SETS {
         for (set, _) in sets.iter().filter(|(set, _)| LEASED.contains(set)) {
             let elements = Attribute::elements(TABLE, set);
-            batch.add(family, Request::DeleteElement, &elements);
+            batch.add(family, MessageType::DeleteElement, &elements);
         }
         let all = Attribute::element(TABLE, REVOKED, &ALL, None);
-        batch.add(family, Request::AddElement, &all);
-        batch.add(family, Request::DeleteElement, &all);
+        batch.add(family, MessageType::AddElement, &all);
+        batch.add(family, MessageType::DeleteElement, &all);
     }
     let left = MEMORY.saturating_sub(revoked.elapsed());
     let elements = Attribute::elements(TABLE, LAST_REVOCATION);
-    batch.add(Family::Inet, Request::DeleteElement, &elements);
+    batch.add(Family::Inet, MessageType::DeleteElement, &elements);
     let formerly = Attribute::element(TABLE, LAST_REVOCATION, &ALL, Some(left));
-    batch.add(Family::Inet, Request::AddElement, &formerly);
+    batch.add(Family::Inet, MessageType::AddElement, &formerly);
     batch.send()
 }
 
@@ -185,26 +185,26 @@ pub(super) fn forget(ip: IpAddr) -> io::Result<()> {
 }
 
 /// A request for the address in one set (its IPv4 or IPv6 variant), and how long the entry stays there.
-type Change = (Request, [&'static str; 2], Option<Duration>);
+type Change = (MessageType, [&'static str; 2], Option<Duration>);
 
 /// Removes an entry that may not exist. The kernel refuses to delete a missing entry, so this adds it first.
 fn clean(sets: [&'static str; 2]) -> [Change; 2] {
     [
-        (Request::AddElement, sets, None),
-        (Request::DeleteElement, sets, None),
+        (MessageType::AddElement, sets, None),
+        (MessageType::DeleteElement, sets, None),
     ]
 }
 
 fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     let before = if renew {
-        let delete = |sets| (Request::DeleteElement, sets, None);
+        let delete = |sets| (MessageType::DeleteElement, sets, None);
         vec![delete(LEASED), delete(FLOATING)]
     } else {
         [clean(LEASED), clean(FLOATING)].concat()
     };
     let after = [
-        (Request::AddElement, LEASED, Some(left)),
-        (Request::AddElement, FLOATING, Some(left + LINGER)),
+        (MessageType::AddElement, LEASED, Some(left)),
+        (MessageType::AddElement, FLOATING, Some(left + LINGER)),
     ];
     change(ip, &[&before[..], &after].concat())
 }
@@ -243,15 +243,19 @@ pub(super) fn set_up() -> io::Result<()> {
     let revokers = revokers.as_ref();
     for (family, sets) in SETS {
         let mut batch = Batch::new();
-        batch.add(family, Request::AddTable, &Attribute::table(TABLE));
+        batch.add(family, MessageType::AddTable, &Attribute::table(TABLE));
         for (set, key) in sets {
             let set = Attribute::set(TABLE, set, *key);
-            batch.add(family, Request::AddSet, &set);
+            batch.add(family, MessageType::AddSet, &set);
         }
         for hook in [Hook::In, Hook::Out] {
             let chain = Attribute::chain(TABLE, family, hook);
-            batch.add(family, Request::AddChain, &chain);
-            batch.add(family, Request::DeleteRule, &Attribute::rules(TABLE, hook));
+            batch.add(family, MessageType::AddChain, &chain);
+            batch.add(
+                family,
+                MessageType::DeleteRule,
+                &Attribute::rules(TABLE, hook),
+            );
         }
         let secret = revokers.map(|(secret, _)| secret);
         let rules = if family == Family::Arp {
@@ -265,7 +269,7 @@ pub(super) fn set_up() -> io::Result<()> {
         };
         for (hook, rule) in rules {
             let rule = Attribute::rule(TABLE, hook, &rule);
-            batch.add(family, Request::AddRule, &rule);
+            batch.add(family, MessageType::AddRule, &rule);
         }
         batch.send()?;
     }
@@ -275,10 +279,10 @@ pub(super) fn set_up() -> io::Result<()> {
 /// Allows exactly these hosts to revoke leases.
 fn allow(batch: &mut Batch, nodes: &[Ipv4Addr]) {
     let all = Attribute::elements(TABLE, NODES);
-    batch.add(Family::Inet, Request::DeleteElement, &all);
+    batch.add(Family::Inet, MessageType::DeleteElement, &all);
     for node in nodes {
         let node = Attribute::element(TABLE, NODES, &node.octets(), None);
-        batch.add(Family::Inet, Request::AddElement, &node);
+        batch.add(Family::Inet, MessageType::AddElement, &node);
     }
 }
 

@@ -11,7 +11,7 @@ use super::{
     Location, Node, NvSet, Operation, Order, Parsed, Primitive, Resource, ResourceSet, Rule, Tag,
     Ticket, Unknown, status_reader, upgrade,
 };
-use crate::xml::{Attrs, Diagnostic, Element, Event, Place, Reader, Text};
+use crate::xml::{Attrs, Diagnostic, Element, Markup, Place, Reader, Text};
 
 /// Maximum length of `id-ref` chains and depth of nested rules.
 const NESTING_MAX: usize = 20;
@@ -32,7 +32,7 @@ pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
     };
     let mut configuration = None;
     let mut stray = Vec::new();
-    while reader.next()? == Event::Start {
+    while reader.next()? == Markup::Start {
         match reader.name {
             "configuration" if configuration.is_none() => configuration = Some(reader.element()?),
             "status" => status_reader::read(&mut reader, &mut cib, &mut stray)?,

@@ -7,7 +7,7 @@ use super::history_reader::EntryReader;
 use super::nvset::NvSet;
 use super::status::{HistoryResource, NodeState, TicketState};
 use super::{Cib, Unknown};
-use crate::xml::{Attrs, Diagnostic, Element, Event, Interner, Reader, Text};
+use crate::xml::{Attrs, Diagnostic, Element, Interner, Markup, Reader, Text};
 
 type Stray = Vec<Unknown>;
 
@@ -17,7 +17,7 @@ pub(super) fn read(
     stray: &mut Stray,
 ) -> Result<(), Diagnostic> {
     let mut entries = EntryReader::default();
-    while reader.next()? == Event::Start {
+    while reader.next()? == Markup::Start {
         match reader.name {
             "node_state" => {
                 let mut capacity = Vec::new();
@@ -56,7 +56,7 @@ fn node_state<'a>(
         ..NodeState::default()
     };
     let before = stray.len();
-    while reader.next()? == Event::Start {
+    while reader.next()? == Markup::Start {
         match reader.name {
             "transient_attributes" => {
                 for set in reader.element()?.children {
@@ -68,7 +68,7 @@ fn node_state<'a>(
                 }
             }
             "lrm" => {
-                while reader.next()? == Event::Start {
+                while reader.next()? == Markup::Start {
                     match reader.name {
                         "lrm_resources" => resources(reader, entries, &mut node, stray)?,
                         _ => stray.push(Unknown::within("lrm", "", reader.element()?)),
@@ -123,16 +123,16 @@ fn resources<'a>(
     node: &mut NodeState,
     stray: &mut Stray,
 ) -> Result<(), Diagnostic> {
-    while reader.next()? == Event::Start {
+    while reader.next()? == Markup::Start {
         if reader.name != "lrm_resource" {
             stray.push(Unknown::within("lrm_resources", "", reader.element()?));
             continue;
         }
         let mut resource = history_resource(reader, node.history.last().map(|last| &**last));
-        while reader.next()? == Event::Start {
+        while reader.next()? == Markup::Start {
             if reader.name == "lrm_rsc_op" {
                 let entry = entries.read(reader)?;
-                while reader.next()? == Event::Start {
+                while reader.next()? == Markup::Start {
                     stray.push(Unknown::within("lrm_rsc_op", &entry.id, reader.element()?));
                 }
                 resource.ops.push(entry);

@@ -8,4 +8,4 @@ mod reader;
 pub use diagnostic::{Diagnostic, Severity};
 pub use element::{Attrs, Element, Place, Text};
 pub(crate) use intern::Interner;
-pub(crate) use reader::{Event, Reader};
+pub(crate) use reader::{Markup, Reader};

@@ -1,4 +1,4 @@
-//! A pull parser: returns one event for each start and end of an element.
+//! A pull parser: returns each start and end of an element.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -41,9 +41,9 @@ const SPECIAL: [bool; 256] = {
     table
 };
 
-/// The next event.
+/// The next piece of the document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub(crate) enum Markup {
     /// Start of an element; its name and attributes are in the reader.
     Start,
     /// End of the innermost open element.
@@ -73,7 +73,7 @@ pub(crate) struct Reader<'a> {
     open: Vec<&'a str>,
     /// Attribute names of recent elements: the next ones usually have the same.
     shapes: [Shape<'a>; SHAPES],
-    /// The end event of `<a/>` is still pending.
+    /// The end of `<a/>` is still pending.
     empty: bool,
     seen_root: bool,
     /// The name of the current element.
@@ -105,11 +105,11 @@ impl<'a> Reader<'a> {
         }
     }
 
-    pub(crate) fn next(&mut self) -> Result<Event, Diagnostic> {
+    pub(crate) fn next(&mut self) -> Result<Markup, Diagnostic> {
         if self.empty {
             self.empty = false;
             self.open.pop();
-            return Ok(Event::End);
+            return Ok(Markup::End);
         }
         loop {
             self.skip_space();
@@ -141,7 +141,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn finish(&mut self) -> Result<Event, Diagnostic> {
+    fn finish(&mut self) -> Result<Markup, Diagnostic> {
         if let Some(open) = self.open.last() {
             let message = format!("the file ends within <{open}>");
             self.at = self.text.len();
@@ -150,10 +150,10 @@ impl<'a> Reader<'a> {
         if !self.seen_root {
             return Err(self.error("not-xml", "there is no element"));
         }
-        Ok(Event::Done)
+        Ok(Markup::Done)
     }
 
-    fn start_tag(&mut self) -> Result<Event, Diagnostic> {
+    fn start_tag(&mut self) -> Result<Markup, Diagnostic> {
         self.place = self.position();
         (self.counted, self.counted_place) = (self.at, self.place);
         if self.open.is_empty() && self.seen_root {
@@ -173,13 +173,13 @@ impl<'a> Reader<'a> {
                 Some(b'>') => {
                     self.at += 1;
                     self.open.push(self.name);
-                    return Ok(Event::Start);
+                    return Ok(Markup::Start);
                 }
                 Some(b'/') if self.text.as_bytes().get(self.at + 1) == Some(&b'>') => {
                     self.at += 2;
                     self.open.push(self.name);
                     self.empty = true;
-                    return Ok(Event::Start);
+                    return Ok(Markup::Start);
                 }
                 Some(_) if spaced => self.attribute()?,
                 Some(_) => return Err(self.error("not-xml", "expected a space, `/>` or `>`")),
@@ -299,20 +299,20 @@ impl<'a> Reader<'a> {
         Ok(Cow::Owned(out))
     }
 
-    fn end_tag(&mut self) -> Result<Event, Diagnostic> {
+    fn end_tag(&mut self) -> Result<Markup, Diagnostic> {
         if let Some(open) = self.open.last() {
             let rest = &self.text.as_bytes()[self.at + 2..];
             if rest.starts_with(open.as_bytes()) && rest.get(open.len()) == Some(&b'>') {
                 self.at += open.len() + 3;
                 self.open.pop();
-                return Ok(Event::End);
+                return Ok(Markup::End);
             }
         }
         self.unexpected_end_tag()
     }
 
     /// Handles an end tag that contains white space or does not match.
-    fn unexpected_end_tag(&mut self) -> Result<Event, Diagnostic> {
+    fn unexpected_end_tag(&mut self) -> Result<Markup, Diagnostic> {
         let place = self.position();
         self.at += 2;
         let name = self.read_name()?;
@@ -322,7 +322,7 @@ impl<'a> Reader<'a> {
         }
         self.at += 1;
         match self.open.pop() {
-            Some(open) if open == name => Ok(Event::End),
+            Some(open) if open == name => Ok(Markup::End),
             Some(open) => {
                 Err(self.error_at(place, "not-xml", format!("</{name}> closes <{open}>")))
             }
@@ -333,7 +333,7 @@ impl<'a> Reader<'a> {
     /// Returns the current element with its children.
     pub(crate) fn element(&mut self) -> Result<Element, Diagnostic> {
         let mut element = self.leaf();
-        while self.next()? == Event::Start {
+        while self.next()? == Markup::Start {
             element.children.push(self.element()?);
         }
         Ok(element)
@@ -485,9 +485,9 @@ mod tests {
 
     fn read(text: &str) -> Result<Element, Diagnostic> {
         let mut reader = Reader::new("cib.xml", text);
-        assert_eq!(reader.next()?, Event::Start);
+        assert_eq!(reader.next()?, Markup::Start);
         let element = reader.element()?;
-        assert_eq!(reader.next()?, Event::Done);
+        assert_eq!(reader.next()?, Markup::Done);
         Ok(element)
     }
 
@@ -528,7 +528,7 @@ mod tests {
             let mut reader = Reader::new("cib.xml", text);
             let error = loop {
                 match reader.next() {
-                    Ok(Event::Done) => panic!("{text} was read"),
+                    Ok(Markup::Done) => panic!("{text} was read"),
                     Ok(_) => {}
                     Err(e) => break e,
                 }

@@ -6,14 +6,14 @@ use std::net::IpAddr;
 use super::network::never_there;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::Place;
 
 /// The network of each link's own address. Most are as long as these: /24, and /64 with IPv6.
 fn networks(host: &Host) -> BTreeMap<u8, (Vec<u8>, Place)> {
     let own = host.log.iter().filter_map(|entry| match &entry.event {
-        Event::OwnAddress { link, address, .. } => {
+        LogEvent::OwnAddress { link, address, .. } => {
             let network = match address.parse().ok()? {
                 IpAddr::V4(address) => address.octets()[..3].to_vec(),
                 IpAddr::V6(address) => address.octets()[..8].to_vec(),

@@ -7,7 +7,7 @@ use ringwright_config::Config;
 use super::split::{both_quorate, quorate_side};
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::Place;
 
@@ -19,9 +19,9 @@ pub(super) fn outdated(case: &Case) -> Option<Answer> {
         let mut last = None;
         for entry in &host.log {
             match &entry.event {
-                Event::OldFile { newest, own } => last = Some((*newest, *own, entry.place)),
+                LogEvent::OldFile { newest, own } => last = Some((*newest, *own, entry.place)),
                 // It was restarted and stayed in the ring.
-                Event::Quorate(true) => last = None,
+                LogEvent::Quorate(true) => last = None,
                 _ => {}
             }
         }
@@ -31,7 +31,7 @@ pub(super) fn outdated(case: &Case) -> Option<Answer> {
         return outdated_as_others_see_it(case);
     };
     let name = case.host_name(host);
-    let ran_before = host.has_event(|event| matches!(event, Event::Stopped));
+    let ran_before = host.has_event(|event| matches!(event, LogEvent::Stopped));
     let (remedy, more) = if ran_before {
         let more = "Other nodes may have the old file, too, and exit in the same way at their next restart: corosync compares the \
                     versions only when nodes meet.";
@@ -69,7 +69,7 @@ fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
         return None;
     }
     let joined = case.hosts.iter().flat_map(|host| &host.log).find(|entry| {
-        let joins = matches!(&entry.event, Event::Ring { joined, .. } if joined.contains(&node));
+        let joins = matches!(&entry.event, LogEvent::Ring { joined, .. } if joined.contains(&node));
         joins
             && outage
                 .at
@@ -158,7 +158,7 @@ fn reload(case: &Case) -> Option<Place> {
     let entries = case
         .hosts
         .iter()
-        .flat_map(|host| host.entries(|event| matches!(event, Event::Reload(_))));
+        .flat_map(|host| host.entries(|event| matches!(event, LogEvent::Reload(_))));
     let mut recent = entries.filter(|entry| case.is_recent(entry.at, 30.0));
     recent.next_back().map(|entry| entry.place)
 }
@@ -219,13 +219,17 @@ fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Answer {
         .iter()
         .filter_map(|node| case.host(*node))
         .any(|host| {
-            let ends =
-                |event: &Event| matches!(event, Event::Ended(_) | Event::Stopped | Event::Starts);
+            let ends = |event: &LogEvent| {
+                matches!(
+                    event,
+                    LogEvent::Ended(_) | LogEvent::Stopped | LogEvent::Starts
+                )
+            };
             let last = host.entries(ends).next_back();
             host.no_daemon.is_none()
                 && !has_quorum_with_others(host)
                 && (host.last_quorum().is_some()
-                    || last.is_some_and(|entry| entry.event == Event::Starts))
+                    || last.is_some_and(|entry| entry.event == LogEvent::Starts))
         });
     let (what, remedy) = if runs {
         (
@@ -288,7 +292,7 @@ pub(super) fn removed(case: &Case) -> Option<Answer> {
     let refused = case
         .hosts
         .iter()
-        .any(|host| host.has_event(|event| matches!(event, Event::ReloadRefused(_))));
+        .any(|host| host.has_event(|event| matches!(event, LogEvent::ReloadRefused(_))));
     if votes.is_none() && refused {
         return None;
     }
@@ -384,12 +388,12 @@ pub(super) fn unlisted(case: &Case) -> Option<Answer> {
     // At its start, knet names every listed node.
     let named = |host: &Host| -> BTreeSet<u32> {
         let all = host.log.iter().filter_map(|entry| match entry.event {
-            Event::NoLinks(node) => Some(node),
+            LogEvent::NoLinks(node) => Some(node),
             _ => None,
         });
         all.chain(host.id).collect()
     };
-    let starts = |host: &&Host| host.has_event(|event| *event == Event::Starts);
+    let starts = |host: &&Host| host.has_event(|event| *event == LogEvent::Starts);
     let started: Vec<&Host> = case
         .hosts
         .iter()
@@ -415,9 +419,9 @@ pub(super) fn reload_refused(case: &Case) -> Option<Answer> {
         let mut last = None;
         for entry in &host.log {
             match &entry.event {
-                Event::ReloadRefused(text) => last = Some((host, entry, text)),
+                LogEvent::ReloadRefused(text) => last = Some((host, entry, text)),
                 // A later one may have succeeded.
-                Event::Starts | Event::Reload(_) => last = None,
+                LogEvent::Starts | LogEvent::Reload(_) => last = None,
                 _ => {}
             }
         }

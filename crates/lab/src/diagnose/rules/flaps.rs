@@ -8,7 +8,7 @@ use super::path::{no_link_between, no_path};
 use super::process::paused;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 
@@ -31,14 +31,14 @@ fn flaps(host: &Host) -> Vec<Flap<'_>> {
     let mut flaps = Vec::new();
     for entry in &host.log {
         match entry.event {
-            Event::Link {
+            LogEvent::Link {
                 node,
                 link,
                 up: false,
             } => {
                 down.insert((node, link), (entry, false));
             }
-            Event::Link {
+            LogEvent::Link {
                 node,
                 link,
                 up: true,
@@ -51,9 +51,9 @@ fn flaps(host: &Host) -> Vec<Flap<'_>> {
                     is_token_lost,
                 }));
             }
-            Event::TokenLost => down.values_mut().for_each(|(_, is_lost)| *is_lost = true),
+            LogEvent::TokenLost => down.values_mut().for_each(|(_, is_lost)| *is_lost = true),
             // A node that has left may have been restarted.
-            Event::Ring { .. } | Event::Starts | Event::Stopped => down.clear(),
+            LogEvent::Ring { .. } | LogEvent::Starts | LogEvent::Stopped => down.clear(),
             _ => {}
         }
     }

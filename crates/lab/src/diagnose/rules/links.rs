@@ -6,7 +6,7 @@ use ringwright_config::Config;
 
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 
@@ -40,7 +40,7 @@ pub(super) fn ping(case: &Case, node: u32) -> String {
 fn ports(case: &Case) -> BTreeMap<u8, u16> {
     let mut ports: BTreeMap<u8, u16> = BTreeMap::new();
     for entry in case.hosts.iter().flat_map(|host| &host.log) {
-        if let Event::OwnAddress {
+        if let LogEvent::OwnAddress {
             link,
             port: Some(port),
             ..
@@ -88,10 +88,10 @@ pub(super) fn links(case: &Case) -> Works {
         let Some(id) = host.id else { continue };
         for entry in &host.log {
             match entry.event {
-                Event::Link { node, link, up } => {
+                LogEvent::Link { node, link, up } => {
                     works.insert((id, node, link), (up, entry.place));
                 }
-                Event::Starts => works.retain(|(by, ..), _| *by != id),
+                LogEvent::Starts => works.retain(|(by, ..), _| *by != id),
                 _ => {}
             }
         }
@@ -115,7 +115,7 @@ pub(super) fn are_at_once(case: &Case) -> bool {
             .log
             .iter()
             .filter_map(|entry| match entry.event {
-                Event::Link {
+                LogEvent::Link {
                     node,
                     link,
                     up: false,
@@ -130,7 +130,7 @@ pub(super) fn are_at_once(case: &Case) -> bool {
             })
         })
     };
-    let is_about = |event: &Event| matches!(event, Event::Link { up: false, .. });
+    let is_about = |event: &LogEvent| matches!(event, LogEvent::Link { up: false, .. });
     case.hosts.iter().any(|host| host.has_event(is_about)) && case.hosts.iter().all(of_host)
 }
 

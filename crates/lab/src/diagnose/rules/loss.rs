@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::links::{are_at_once, gone_for_seconds, target};
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 
@@ -40,8 +40,12 @@ pub(super) fn long_packets(case: &Case) -> Option<Answer> {
         return None;
     }
     let deaf = case.hosts.iter().find_map(|host| {
-        let is_it =
-            |event: &Event| matches!(event, Event::CannotReceive | Event::LongPacketsLost(_));
+        let is_it = |event: &LogEvent| {
+            matches!(
+                event,
+                LogEvent::CannotReceive | LogEvent::LongPacketsLost(_)
+            )
+        };
         host.entries(is_it).next().map(|entry| (host, entry))
     });
     let asked = case
@@ -53,7 +57,7 @@ pub(super) fn long_packets(case: &Case) -> Option<Answer> {
     };
     let outside = case.outage.as_ref().filter(|outage| !outage.is_mutual);
     let node = match (&entry.event, deaf, outside) {
-        (Event::LongPacketsLost(Some(node)), ..) => Some(*node),
+        (LogEvent::LongPacketsLost(Some(node)), ..) => Some(*node),
         (_, None, Some(outage)) if outage.outside.len() == 1 => outage.outside.first().copied(),
         // The host that logs the requests is healthy: it answers them.
         (_, None, _) => match requester(case) {
@@ -112,20 +116,23 @@ fn long_packets_answer(
 /// The token doesn't arrive, and yet no link of knet is down: its short heartbeats pass.
 fn hanging(case: &Case) -> Option<Answer> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| {
+        let is_about = |event: &LogEvent| {
             matches!(
                 event,
-                Event::NoToken(_) | Event::Ring { .. } | Event::Ended(_) | Event::Stopped
+                LogEvent::NoToken(_)
+                    | LogEvent::Ring { .. }
+                    | LogEvent::Ended(_)
+                    | LogEvent::Stopped
             )
         };
         let last = host.entries(is_about).next_back()?;
-        let is_long = matches!(last.event, Event::NoToken(silence) if silence >= HANG_MIN);
+        let is_long = matches!(last.event, LogEvent::NoToken(silence) if silence >= HANG_MIN);
         is_long.then_some((host, last))
     })?;
-    let is_up = |event: &Event| matches!(event, Event::Link { up: true, .. });
+    let is_up = |event: &LogEvent| matches!(event, LogEvent::Link { up: true, .. });
     let is_knet = case.hosts.iter().any(|host| host.has_event(is_up));
     // The others may see this host's links as down once they have given it up.
-    let is_other = |event: &Event| matches!(event, Event::Link { node, up: false, .. } if Some(*node) != host.id);
+    let is_other = |event: &LogEvent| matches!(event, LogEvent::Link { node, up: false, .. } if Some(*node) != host.id);
     if !is_knet || case.hosts.iter().any(|host| host.has_event(is_other)) {
         return None;
     }
@@ -145,7 +152,7 @@ fn hanging(case: &Case) -> Option<Answer> {
 /// Returns the first of many requests for one message.
 fn unanswered_request(host: &Host) -> Option<&Entry> {
     let lists = host.log.iter().filter_map(|entry| match &entry.event {
-        Event::Retransmits(numbers) => Some((entry, numbers)),
+        LogEvent::Retransmits(numbers) => Some((entry, numbers)),
         _ => None,
     });
     let lists: Vec<(&Entry, &BTreeSet<u32>)> = lists.collect();
@@ -173,12 +180,12 @@ fn are_heartbeats_lost(host: &Host, first: &Entry) -> bool {
         .iter()
         .skip_while(|entry| entry.place != first.place);
     // The next ring numbers its messages anew.
-    let later = later.take_while(|entry| !matches!(entry.event, Event::Ring { .. }));
+    let later = later.take_while(|entry| !matches!(entry.event, LogEvent::Ring { .. }));
     let (mut asked, mut down) = (Vec::new(), Vec::new());
     for entry in later {
         match &entry.event {
-            Event::Retransmits(numbers) => asked.push((entry, numbers)),
-            Event::Link { up: false, .. } => down.push(entry),
+            LogEvent::Retransmits(numbers) => asked.push((entry, numbers)),
+            LogEvent::Link { up: false, .. } => down.push(entry),
             _ => {}
         }
     }
@@ -209,7 +216,7 @@ fn flapping(case: &Case) -> Option<Answer> {
     let mut observers = BTreeSet::new();
     for host in &case.hosts {
         for entry in &host.log {
-            if let Event::Link {
+            if let LogEvent::Link {
                 node, up: false, ..
             } = entry.event
             {
@@ -263,12 +270,12 @@ fn random_loss_answer(case: &Case, name: &str, node: Option<u32>) -> Answer {
 /// Returns where a link starts to flap.
 fn first_flap(host: &Host) -> Option<Place> {
     // Links also go down when the peer is stopped properly, but then no token is late.
-    if !host.has_event(|event| matches!(event, Event::NoToken(_) | Event::TokenLost)) {
+    if !host.has_event(|event| matches!(event, LogEvent::NoToken(_) | LogEvent::TokenLost)) {
         return None;
     }
     let mut down: BTreeMap<(u32, u8), Vec<&Entry>> = BTreeMap::new();
     for entry in &host.log {
-        if let Event::Link {
+        if let LogEvent::Link {
             node,
             link,
             up: false,
@@ -290,13 +297,13 @@ fn first_flap(host: &Host) -> Option<Place> {
 /// Returns each time that a host missed the token, if it arrived later without a new ring. While the token is missing, the logged
 /// silence grows.
 fn late_tokens(host: &Host) -> Vec<&Entry> {
-    let is_about = |event: &Event| matches!(event, Event::NoToken(_) | Event::Ring { .. });
+    let is_about = |event: &LogEvent| matches!(event, LogEvent::NoToken(_) | LogEvent::Ring { .. });
     let all: Vec<&Entry> = host.entries(is_about).collect();
     let mut late = Vec::new();
-    for run in all.split(|entry| matches!(entry.event, Event::Ring { .. })) {
+    for run in all.split(|entry| matches!(entry.event, LogEvent::Ring { .. })) {
         let mut last = f64::INFINITY;
         let began = run.iter().copied().filter(|entry| {
-            let Event::NoToken(silence) = entry.event else {
+            let LogEvent::NoToken(silence) = entry.event else {
                 return false;
             };
             silence <= std::mem::replace(&mut last, silence)
@@ -369,7 +376,7 @@ enum Requester {
 /// Returns the node that requests lost messages. The next node on the ring logs the requests and answers them.
 fn requester(case: &Case) -> Requester {
     let lists = |host: &Host| {
-        host.entries(|event| matches!(event, Event::Retransmits(_)))
+        host.entries(|event| matches!(event, LogEvent::Retransmits(_)))
             .count()
     };
     let mut asked: Vec<(usize, Option<u32>)> = case
@@ -414,7 +421,7 @@ pub(super) fn many_requests(case: &Case) -> Option<Answer> {
     }
     let (host, entry) = case.hosts.iter().find_map(|host| {
         let lists: Vec<&Entry> = host
-            .entries(|event| matches!(event, Event::Retransmits(_)))
+            .entries(|event| matches!(event, LogEvent::Retransmits(_)))
             .collect();
         let is_often = |all: &&[&Entry]| match (all[0].at, all[LOSSY_MIN - 1].at) {
             (Some(first), Some(last)) => last.since(first) <= 60.0,

@@ -9,7 +9,7 @@ use super::process::{came_back, not_running};
 use super::quorum::sides;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::{Case, Loss, Outage, TOGETHER, losses};
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 use crate::diagnose::tools::Links;
@@ -55,7 +55,7 @@ pub(super) fn second_owner(case: &Case) -> Option<Answer> {
         .filter(|outage| outage.outside.len() == 1 && !outage.orderly)?;
     let node = *outage.outside.first()?;
     // A paused process also left the other nodes without an answer.
-    let paused = |event: &Event| matches!(event, Event::Paused(_));
+    let paused = |event: &LogEvent| matches!(event, LogEvent::Paused(_));
     let runs = case
         .host(node)
         .is_some_and(|host| runs_alone(host, node) && !host.has_event(paused));
@@ -80,9 +80,9 @@ fn runs_alone(host: &Host, node: u32) -> bool {
 /// The name of a node leads to its loopback interface.
 pub(super) fn loopback(case: &Case) -> Option<Answer> {
     let (host, address, place) = case.hosts.iter().find_map(|host| {
-        let own = host.entries(|event| matches!(event, Event::OwnAddress { .. }));
+        let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { .. }));
         own.rev().find_map(|entry| match &entry.event {
-            Event::OwnAddress { address, .. } if address.starts_with("127.") => {
+            LogEvent::OwnAddress { address, .. } if address.starts_with("127.") => {
                 Some((host, address, entry.place))
             }
             _ => None,
@@ -103,7 +103,7 @@ pub(super) fn loopback(case: &Case) -> Option<Answer> {
 pub(super) fn unplugged(case: &Case) -> Option<Answer> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
         let lost = host
-            .entries(|event| *event == Event::Unplugged)
+            .entries(|event| *event == LogEvent::Unplugged)
             .next_back()?;
         Some((host, lost))
     })?;
@@ -124,15 +124,15 @@ const SILENCE_MIN: f64 = 10_000.0;
 /// A log ends while its node still waits for the token.
 pub(super) fn waits_for_token(case: &Case) -> Option<Answer> {
     let (host, entry, silence) = case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| {
+        let is_about = |event: &LogEvent| {
             matches!(
                 event,
-                Event::NoToken(_) | Event::Ring { .. } | Event::Ended(_)
+                LogEvent::NoToken(_) | LogEvent::Ring { .. } | LogEvent::Ended(_)
             )
         };
         let last = host.entries(is_about).next_back()?;
         match last.event {
-            Event::NoToken(silence) if silence >= SILENCE_MIN => {
+            LogEvent::NoToken(silence) if silence >= SILENCE_MIN => {
                 Some((host, last, silence / 1000.0))
             }
             _ => None,
@@ -155,9 +155,9 @@ pub(super) fn waits_for_token(case: &Case) -> Option<Answer> {
 /// corosync itself reports that it finds no other node.
 pub(super) fn isolated(case: &Case) -> Option<Answer> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| matches!(event, Event::Isolated | Event::Ready);
+        let is_about = |event: &LogEvent| matches!(event, LogEvent::Isolated | LogEvent::Ready);
         let last = host.entries(is_about).next_back()?;
-        (last.event == Event::Isolated).then_some((host, last))
+        (last.event == LogEvent::Isolated).then_some((host, last))
     })?;
     let name = case.host_name(host);
     Some(Answer {
@@ -173,7 +173,7 @@ pub(super) fn isolated(case: &Case) -> Option<Answer> {
 /// The interface was taken away from a running corosync 2.x.
 pub(super) fn interface_gone(case: &Case) -> Option<Answer> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
-        host.entries(|event| *event == Event::InterfaceGone)
+        host.entries(|event| *event == LogEvent::InterfaceGone)
             .next_back()
             .map(|entry| (host, entry))
     })?;
@@ -399,7 +399,7 @@ fn shows_itself_only(host: &Host) -> bool {
 fn down_links(case: &Case, nodes: &BTreeSet<u32>) -> usize {
     let mut down: BTreeMap<u32, BTreeSet<u8>> = BTreeMap::new();
     for entry in case.hosts.iter().flat_map(|host| &host.log) {
-        if let Event::Link {
+        if let LogEvent::Link {
             node,
             link,
             up: false,
@@ -433,12 +433,12 @@ fn find_never_there(case: &Case) -> Option<Answer> {
         let Some(id) = host.id else { return false };
         let alone = BTreeSet::from([id]);
         let with_others =
-            |event: &Event| matches!(event, Event::Members(members) if *members != alone);
-        let has_link = |event: &Event| matches!(event, Event::Link { up: true, .. });
+            |event: &LogEvent| matches!(event, LogEvent::Members(members) if *members != alone);
+        let has_link = |event: &LogEvent| matches!(event, LogEvent::Link { up: true, .. });
         // A log without its beginning names the others as well.
-        let is_about = |event: &Event| matches!(event, Event::Starts | Event::NoLinks(_));
+        let is_about = |event: &LogEvent| matches!(event, LogEvent::Starts | LogEvent::NoLinks(_));
         host.has_event(is_about)
-            && host.has_event(|event| matches!(event, Event::Members(_)))
+            && host.has_event(|event| matches!(event, LogEvent::Members(_)))
             && losses(host).is_empty()
             && !host.has_event(|event| with_others(event) || has_link(event))
     })?;
@@ -447,7 +447,7 @@ fn find_never_there(case: &Case) -> Option<Answer> {
         .id
         .and_then(|id| case.address_of(id))
         .unwrap_or("its `ring0_addr`");
-    let start = host.entries(|event| *event == Event::Starts).next_back();
+    let start = host.entries(|event| *event == LogEvent::Starts).next_back();
     let place = start.or(host.log.first())?.place;
     Some(Answer {
         confidence: Confidence::Likely,
@@ -507,8 +507,8 @@ pub(super) fn lost_at_the_end(case: &Case) -> Option<Answer> {
     let (host, lost, place) = case.hosts.iter().find_map(|host| {
         let (lost, place) = unlinked_at_the_end(host)?;
         let is_later = |entry: &Entry| {
-            entry.event == Event::TokenLost
-                || entry.place > place && matches!(entry.event, Event::NoToken(_))
+            entry.event == LogEvent::TokenLost
+                || entry.place > place && matches!(entry.event, LogEvent::NoToken(_))
         };
         host.log.iter().any(is_later).then_some((host, lost, place))
     })?;
@@ -524,7 +524,7 @@ pub(super) fn lost_at_the_end(case: &Case) -> Option<Answer> {
         return Some(reaches_nobody(&case.host_name(host), why, more));
     }
     let (name, ping) = (case.list(lost), ping(case, node));
-    let is_missed = host.has_event(|event| *event == Event::TokenLost);
+    let is_missed = host.has_event(|event| *event == LogEvent::TokenLost);
     Some(Answer {
         confidence: Confidence::Likely,
         cause: if is_missed {
@@ -541,17 +541,20 @@ pub(super) fn lost_at_the_end(case: &Case) -> Option<Answer> {
 
 /// Returns the nodes without a working link at the end of a log, and where it names the last one.
 fn unlinked_at_the_end(host: &Host) -> Option<(BTreeSet<u32>, Place)> {
-    let is_about = |event: &Event| {
+    let is_about = |event: &LogEvent| {
         matches!(
             event,
-            Event::NoLinks(_) | Event::Members(_) | Event::Link { up: true, .. } | Event::Starts
+            LogEvent::NoLinks(_)
+                | LogEvent::Members(_)
+                | LogEvent::Link { up: true, .. }
+                | LogEvent::Starts
         )
     };
     let last: Vec<(u32, Place)> = host
         .entries(is_about)
         .rev()
         .map_while(|entry| match entry.event {
-            Event::NoLinks(node) => Some((node, entry.place)),
+            LogEvent::NoLinks(node) => Some((node, entry.place)),
             _ => None,
         })
         .collect();
@@ -568,10 +571,10 @@ fn has_other_link(case: &Case, works: &Works, link: u8) -> bool {
 fn faulty_interface(case: &Case) -> Option<(Option<String>, u8, Place)> {
     case.hosts.iter().find_map(|host| {
         let last = host
-            .entries(|event| matches!(event, Event::Interface { .. }))
+            .entries(|event| matches!(event, LogEvent::Interface { .. }))
             .next_back()?;
         match last.event {
-            Event::Interface { ring, up: false } => {
+            LogEvent::Interface { ring, up: false } => {
                 Some((Some(case.host_name(host)), ring, last.place))
             }
             _ => None,
@@ -663,15 +666,15 @@ pub(super) fn never_heard(case: &Case) -> Option<Answer> {
         return None;
     }
     let (node, entry) = case.hosts.iter().find_map(|host| {
-        host.entries(|event| *event == Event::Starts).next()?;
-        let is_about = |event: &Event, node: u32| match event {
-            Event::Link { node: other, .. } => *other == node,
-            Event::Members(members) => members.contains(&node),
+        host.entries(|event| *event == LogEvent::Starts).next()?;
+        let is_about = |event: &LogEvent, node: u32| match event {
+            LogEvent::Link { node: other, .. } => *other == node,
+            LogEvent::Members(members) => members.contains(&node),
             _ => false,
         };
-        let named = host.entries(|event| matches!(event, Event::NoLinks(_)));
+        let named = host.entries(|event| matches!(event, LogEvent::NoLinks(_)));
         let mut named = named.filter_map(|entry| match entry.event {
-            Event::NoLinks(node) => Some((node, entry)),
+            LogEvent::NoLinks(node) => Some((node, entry)),
             _ => None,
         });
         named.find(|(node, _)| {

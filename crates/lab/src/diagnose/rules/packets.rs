@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::Place;
 
@@ -36,7 +36,7 @@ struct Dropped<'a> {
 /// Returns the hosts that still drop packets. `read` gives a packet's sender and length, as far as the log has them.
 fn dropped<'a>(
     case: &'a Case,
-    read: impl Fn(&'a Event) -> Option<(Option<&'a str>, Option<u32>)>,
+    read: impl Fn(&'a LogEvent) -> Option<(Option<&'a str>, Option<u32>)>,
 ) -> Vec<Dropped<'a>> {
     let of_host = |host: &'a Host| {
         let mut found = Dropped {
@@ -58,7 +58,7 @@ fn dropped<'a>(
                     }
                 }
                 // All nodes are in one ring again.
-                None if matches!(&entry.event, Event::Members(all) if *all == case.nodes) => {
+                None if matches!(&entry.event, LogEvent::Members(all) if *all == case.nodes) => {
                     count = 0;
                     found.senders.clear();
                 }
@@ -114,16 +114,16 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
 /// A node and the others can't read each other's packets.
 pub(super) fn unreadable(case: &Case) -> Option<Answer> {
     let all = dropped(case, |event| match event {
-        Event::Unreadable { sender, len } => Some((sender.as_deref(), *len)),
-        Event::OtherTransport(sender) => Some((Some(sender), None)),
-        Event::OtherDigest => Some((None, None)),
+        LogEvent::Unreadable { sender, len } => Some((sender.as_deref(), *len)),
+        LogEvent::OtherTransport(sender) => Some((Some(sender), None)),
+        LogEvent::OtherDigest => Some((None, None)),
         _ => None,
     });
     let place = case.cite(all.first()?.first);
     let (outlier, is_in_log) = outlier(case, &all);
     // A host that reads nobody's packets may differ itself.
     let reads_others =
-        |event: &Event| matches!(event, Event::Members(members) if members.len() > 1);
+        |event: &LogEvent| matches!(event, LogEvent::Members(members) if members.len() > 1);
     let is_backed = is_in_log
         || all
             .iter()
@@ -171,16 +171,17 @@ fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
         let mut senders = all.iter().flat_map(|dropped| dropped.senders.keys());
         senders.any(|address| host.id.is_some() && case.node_of(address) == host.id)
     };
-    let has_event = |is: fn(&Event) -> bool| all.iter().any(|dropped| dropped.host.has_event(is));
+    let has_event =
+        |is: fn(&LogEvent) -> bool| all.iter().any(|dropped| dropped.host.has_event(is));
     let lens: BTreeSet<u32> = all
         .iter()
         .flat_map(|dropped| dropped.senders.values().flatten().copied())
         .collect();
-    if has_event(|event| matches!(event, Event::OtherTransport(_))) {
+    if has_event(|event| matches!(event, LogEvent::OtherTransport(_))) {
         Difference::Transport
-    } else if has_event(|event| *event == Event::OtherCipher) {
+    } else if has_event(|event| *event == LogEvent::OtherCipher) {
         Difference::Cipher
-    } else if !has_event(|event| *event == Event::OtherDigest) && !lens.is_empty() {
+    } else if !has_event(|event| *event == LogEvent::OtherDigest) && !lens.is_empty() {
         // A packet without a digest is dropped before the comparison.
         Difference::Encryption
     } else if lens.len() > 1 {
@@ -225,7 +226,7 @@ fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> Stri
 /// Nodes have a wrong address or id for another node.
 pub(super) fn other_sender(case: &Case) -> Option<Answer> {
     let all = dropped(case, |event| match event {
-        Event::OtherSender(sender) => Some((Some(sender), None)),
+        LogEvent::OtherSender(sender) => Some((Some(sender), None)),
         _ => None,
     });
     let host = case.host_name(all.first()?.host);
@@ -300,9 +301,9 @@ fn same_id(case: &Case, id: u32) -> bool {
 pub(super) fn other_port(case: &Case) -> Option<Answer> {
     let mut ports: BTreeMap<u16, Vec<(&Host, Place)>> = BTreeMap::new();
     for host in &case.hosts {
-        let own = host.entries(|event| matches!(event, Event::OwnAddress { link: 0, .. }));
+        let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { link: 0, .. }));
         let last = own.last()?;
-        if let Event::OwnAddress {
+        if let LogEvent::OwnAddress {
             port: Some(port), ..
         } = last.event
         {
@@ -326,9 +327,9 @@ pub(super) fn other_port(case: &Case) -> Option<Answer> {
 /// Another program has the port.
 pub(super) fn port_taken(case: &Case) -> Option<Answer> {
     let (host, entry) = case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| matches!(event, Event::PortTaken | Event::Starts);
+        let is_about = |event: &LogEvent| matches!(event, LogEvent::PortTaken | LogEvent::Starts);
         let last = host.entries(is_about).next_back()?;
-        (last.event == Event::PortTaken).then_some((host, last))
+        (last.event == LogEvent::PortTaken).then_some((host, last))
     })?;
     let name = case.host_name(host);
     Some(Answer {

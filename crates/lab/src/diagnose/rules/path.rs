@@ -6,7 +6,7 @@ use super::links::{Works, links, ping};
 use super::loss::random_loss;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::{Case, losses};
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 
@@ -93,7 +93,7 @@ fn repeated_rings(case: &Case) -> Option<Answer> {
 fn came_back(host: &Host) -> bool {
     let mut down = BTreeSet::new();
     host.log.iter().any(|entry| match entry.event {
-        Event::Link {
+        LogEvent::Link {
             node,
             link,
             up: false,
@@ -101,7 +101,7 @@ fn came_back(host: &Host) -> bool {
             down.insert((node, link));
             false
         }
-        Event::Link {
+        LogEvent::Link {
             node,
             link,
             up: true,
@@ -113,7 +113,7 @@ fn came_back(host: &Host) -> bool {
 /// Returns the ends of a link that is down. Only nodes without a path log it.
 fn broken_link(case: &Case) -> Option<(String, String)> {
     let has_links = |host: &Host| {
-        host.has_event(|event| matches!(event, Event::Link { .. }))
+        host.has_event(|event| matches!(event, LogEvent::Link { .. }))
             || host.links.iter().any(|(_, links)| links.is_knet)
     };
     let works = links(case);
@@ -145,11 +145,10 @@ fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
 /// Returns the first of several rings in a row of the same nodes, and these nodes.
 fn same_rings(host: &Host) -> Option<(&Entry, &BTreeSet<u32>)> {
     let rings: Vec<&Entry> = host
-        .entries(|event| matches!(event, Event::Ring { .. }))
+        .entries(|event| matches!(event, LogEvent::Ring { .. }))
         .collect();
     // A node that left may have returned at once.
-    let is_same =
-        |entry: &&Entry| matches!(&entry.event, Event::Ring { joined, left, .. } if joined == left);
+    let is_same = |entry: &&Entry| matches!(&entry.event, LogEvent::Ring { joined, left, .. } if joined == left);
     let same = rings
         .windows(SAME_RINGS_MIN)
         .find(|all| all.iter().all(is_same))?;
@@ -158,7 +157,7 @@ fn same_rings(host: &Host) -> Option<(&Entry, &BTreeSet<u32>)> {
         .iter()
         .rev()
         .filter_map(|entry| match &entry.event {
-            Event::Members(members) if entry.place < same[SAME_RINGS_MIN - 1].place => {
+            LogEvent::Members(members) if entry.place < same[SAME_RINGS_MIN - 1].place => {
                 Some(members)
             }
             _ => None,
@@ -168,19 +167,19 @@ fn same_rings(host: &Host) -> Option<(&Entry, &BTreeSet<u32>)> {
 
 /// Returns where a host stops receiving the token, without being alone: it hears other nodes, but not all of them hear it.
 fn lasting_silence(host: &Host) -> Option<&Entry> {
-    let is_about = |event: &Event| {
+    let is_about = |event: &LogEvent| {
         matches!(
             event,
-            Event::NoToken(_) | Event::Ring { .. } | Event::Starts | Event::Stopped
+            LogEvent::NoToken(_) | LogEvent::Ring { .. } | LogEvent::Starts | LogEvent::Stopped
         )
     };
     let last: Vec<&Entry> = host
         .entries(is_about)
         .rev()
-        .take_while(|entry| matches!(entry.event, Event::NoToken(_)))
+        .take_while(|entry| matches!(entry.event, LogEvent::NoToken(_)))
         .collect();
     let silence = |entry: &Entry| {
-        if let Event::NoToken(silence) = entry.event {
+        if let LogEvent::NoToken(silence) = entry.event {
             silence
         } else {
             0.0
@@ -204,7 +203,7 @@ fn unheard(case: &Case, node: u32) -> (String, String) {
         .or(case.nodes.first())
         .filter(|next| **next != node);
     let host = next.and_then(|next| case.host(*next));
-    match host.filter(|host| host.has_event(|event| *event == Event::TokenLost)) {
+    match host.filter(|host| host.has_event(|event| *event == LogEvent::TokenLost)) {
         Some(host) => {
             let deaf = case.host_name(host);
             (
@@ -290,18 +289,18 @@ fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
 fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let works = links(case);
     case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| {
-            !matches!(event, Event::Retransmits(_) | Event::Message(_) | Event::LongPacketsLost(_))
+        let is_about = |event: &LogEvent| {
+            !matches!(event, LogEvent::Retransmits(_) | LogEvent::Message(_) | LogEvent::LongPacketsLost(_))
         };
         let mut newest = host.entries(is_about).rev();
         let (lost, before) = (newest.next()?, newest.next()?);
-        let Event::NoLinks(node) = lost.event else { return None };
-        let is_down = matches!(before.event, Event::Link { node: other, up: false, .. } if other == node);
-        let is_member = |event: &Event| matches!(event, Event::Members(members) if members.len() > 2 && members.contains(&node));
-        let members = host.entries(|event| matches!(event, Event::Members(_))).next_back()?;
+        let LogEvent::NoLinks(node) = lost.event else { return None };
+        let is_down = matches!(before.event, LogEvent::Link { node: other, up: false, .. } if other == node);
+        let is_member = |event: &LogEvent| matches!(event, LogEvent::Members(members) if members.len() > 2 && members.contains(&node));
+        let members = host.entries(|event| matches!(event, LogEvent::Members(_))).next_back()?;
         // Only a new ring excludes a node that is off.
         let is_later = |entry: &Entry| entry.at.zip(lost.at).is_none_or(|(at, lost)| at.since(lost) > 0.0);
-        let mut missed = case.hosts.iter().flat_map(|host| host.entries(|event| *event == Event::TokenLost));
+        let mut missed = case.hosts.iter().flat_map(|host| host.entries(|event| *event == LogEvent::TokenLost));
         let is_missed = missed.any(is_later) || is_lost_elsewhere(&works, host.id?, node);
         (is_down && !is_missed && is_member(&members.event)).then_some((host.id?, node, lost.place, Confidence::Likely))
     })

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::loss::random_loss;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::{Case, Outage, TOGETHER, losses};
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, NO_SPACE, Place, RUNS_ALREADY};
 use crate::diagnose::time::Moment;
@@ -24,10 +24,14 @@ const REASON_MAX: f64 = 10.0;
 
 /// Returns the last message about whether the daemon runs.
 fn last_of_process(host: &Host) -> Option<&Entry> {
-    let is_about = |event: &Event| {
+    let is_about = |event: &LogEvent| {
         matches!(
             event,
-            Event::Starts | Event::Stopped | Event::Ended(_) | Event::Died(_) | Event::Boots
+            LogEvent::Starts
+                | LogEvent::Stopped
+                | LogEvent::Ended(_)
+                | LogEvent::Died(_)
+                | LogEvent::Boots
         )
     };
     host.entries(is_about).next_back()
@@ -37,7 +41,7 @@ fn last_of_process(host: &Host) -> Option<&Entry> {
 pub(super) fn died(case: &Case) -> Option<Answer> {
     let (host, entry, how) = case.hosts.iter().find_map(|host| {
         let is_recent = |entry: &&Entry| case.is_recent(entry.at, 60.0);
-        let died = host.entries(|event| matches!(event, Event::Died(_)));
+        let died = host.entries(|event| matches!(event, LogEvent::Died(_)));
         let died: Vec<&Entry> = died.filter(is_recent).collect();
         let last = *died.last()?;
         // systemd logs the signal after the kernel or systemd has logged the reason.
@@ -46,11 +50,11 @@ pub(super) fn died(case: &Case) -> Option<Answer> {
                 .at
                 .zip(last.at)
                 .map_or(0.0, |(at, last)| last.since(at));
-            !matches!(&entry.event, Event::Died(how) if how.starts_with(BY_SIGNAL))
+            !matches!(&entry.event, LogEvent::Died(how) if how.starts_with(BY_SIGNAL))
                 && apart <= REASON_MAX
         };
         let died = died.iter().rfind(is_reason).map_or(last, |entry| *entry);
-        let Event::Died(how) = &died.event else {
+        let LogEvent::Died(how) = &died.event else {
             return None;
         };
         Some((host, died, how))
@@ -73,12 +77,12 @@ type Stop = (Option<u32>, String, Place);
 fn stopped_hosts(case: &Case) -> Vec<Stop> {
     let stopped = case.hosts.iter().filter_map(|host| {
         let last = last_of_process(host)?;
-        let is_about = |event: &Event| matches!(event, Event::Stopped | Event::Starts);
+        let is_about = |event: &LogEvent| matches!(event, LogEvent::Stopped | LogEvent::Starts);
         let asked = host
             .entries(is_about)
             .next_back()
-            .filter(|entry| entry.event == Event::Stopped)?;
-        let is_it = matches!(last.event, Event::Stopped | Event::Ended(None));
+            .filter(|entry| entry.event == LogEvent::Stopped)?;
+        let is_it = matches!(last.event, LogEvent::Stopped | LogEvent::Ended(None));
         is_it.then(|| (host.id, case.host_name(host), asked.place))
     });
     stopped.collect()
@@ -88,8 +92,8 @@ fn stopped_hosts(case: &Case) -> Vec<Stop> {
 /// does that, but says so before.
 fn ended_hosts(case: &Case) -> Vec<Stop> {
     let ended = case.hosts.iter().filter_map(|host| {
-        let last = last_of_process(host).filter(|last| last.event == Event::Ended(None))?;
-        let is_outdated = host.has_event(|event| matches!(event, Event::OldFile { .. }));
+        let last = last_of_process(host).filter(|last| last.event == LogEvent::Ended(None))?;
+        let is_outdated = host.has_event(|event| matches!(event, LogEvent::OldFile { .. }));
         (!is_outdated).then(|| (host.id, case.host_name(host), last.place))
     });
     ended.collect()
@@ -106,7 +110,7 @@ fn departed(case: &Case) -> Vec<Stop> {
                 .skip_while(|entry| entry.place <= loss.entry.place);
             let back: BTreeSet<u32> = later
                 .filter_map(|entry| match &entry.event {
-                    Event::Ring { joined, .. } => Some(joined),
+                    LogEvent::Ring { joined, .. } => Some(joined),
                     _ => None,
                 })
                 .flatten()
@@ -131,12 +135,17 @@ fn have_quorum(case: &Case) -> Option<bool> {
         if let Some((_, quorum)) = host.last_quorum().filter(|(_, quorum)| quorum.needed > 0) {
             return Some(Some(quorum.quorate));
         }
-        let ends =
-            |event: &Event| matches!(event, Event::Stopped | Event::Ended(_) | Event::Died(_));
-        let is_about =
-            |event: &Event| ends(event) || matches!(event, Event::Quorate(_) | Event::Starts);
+        let ends = |event: &LogEvent| {
+            matches!(
+                event,
+                LogEvent::Stopped | LogEvent::Ended(_) | LogEvent::Died(_)
+            )
+        };
+        let is_about = |event: &LogEvent| {
+            ends(event) || matches!(event, LogEvent::Quorate(_) | LogEvent::Starts)
+        };
         match host.entries(is_about).next_back().map(|entry| &entry.event) {
-            Some(Event::Quorate(quorate)) => Some(Some(*quorate)),
+            Some(LogEvent::Quorate(quorate)) => Some(Some(*quorate)),
             Some(event) if ends(event) => None,
             _ => (!host.log.is_empty()).then_some(None),
         }
@@ -219,13 +228,12 @@ pub(super) fn stopped(case: &Case) -> Option<Answer> {
 
 /// Returns a host's longest pause shortly before the outage, with its seconds.
 fn longest_pause<'a>(case: &Case, host: &'a Host) -> Option<(&'a Host, &'a Entry, f64)> {
-    let is_long =
-        |event: &Event| matches!(event, Event::Paused(time) if *time >= PAUSE_MIN || *time <= 0.0);
+    let is_long = |event: &LogEvent| matches!(event, LogEvent::Paused(time) if *time >= PAUSE_MIN || *time <= 0.0);
     let recent = host
         .entries(is_long)
         .filter(|entry| case.is_recent(entry.at, 30.0));
     let timed = recent.filter_map(|entry| match entry.event {
-        Event::Paused(time) => Some((host, entry, time / 1000.0)),
+        LogEvent::Paused(time) => Some((host, entry, time / 1000.0)),
         _ => None,
     });
     timed.max_by(|one, other| one.2.total_cmp(&other.2))
@@ -319,14 +327,14 @@ const REFUSALS: [(&str, &str, &str); 5] = [
 pub(super) fn does_not_start(case: &Case) -> Option<Answer> {
     let refused = case.hosts.iter().filter_map(|host| {
         let last = last_of_process(host)?;
-        if !matches!(last.event, Event::Ended(Some(_))) {
+        if !matches!(last.event, LogEvent::Ended(Some(_))) {
             return None;
         }
         // Syslog has no levels: the last message is the reason.
-        let mut errors = host.entries(|event| matches!(event, Event::Error(_)));
-        let mut all = host.entries(|event| matches!(event, Event::Message(_)));
+        let mut errors = host.entries(|event| matches!(event, LogEvent::Error(_)));
+        let mut all = host.entries(|event| matches!(event, LogEvent::Message(_)));
         let error = errors.next_back().or_else(|| all.next_back())?;
-        let (Event::Error(text) | Event::Message(text)) = &error.event else {
+        let (LogEvent::Error(text) | LogEvent::Message(text)) = &error.event else {
             return None;
         };
         // The other one runs.
@@ -382,7 +390,7 @@ pub(super) fn exited(case: &Case) -> Option<Answer> {
     let (host, entry, status) = case.hosts.iter().find_map(|host| {
         let last = last_of_process(host)?;
         match last.event {
-            Event::Ended(Some(status)) => Some((host, last, status)),
+            LogEvent::Ended(Some(status)) => Some((host, last, status)),
             _ => None,
         }
     })?;
@@ -400,7 +408,7 @@ pub(super) fn exited(case: &Case) -> Option<Answer> {
 /// Returns the first host with a corosync message that contains these words, and the last such message.
 fn last_with<'a>(case: &'a Case, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
     case.hosts.iter().find_map(|host| {
-        let is_it = move |event: &Event| matches!(event, Event::Error(text) | Event::Message(text) if text.contains(words));
+        let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
         Some((host, host.entries(is_it).next_back()?))
     })
 }
@@ -440,7 +448,7 @@ pub(super) fn restarted(case: &Case) -> Option<Answer> {
         let last = host
             .log
             .iter()
-            .rposition(|entry| entry.event == Event::Starts)?;
+            .rposition(|entry| entry.event == LogEvent::Starts)?;
         // The clock may have been set back since: then later lines have earlier times.
         let start = host.log[last].place;
         let is_before = |entry: &&Entry| entry.place.file != start.file || entry.place < start;
@@ -448,14 +456,15 @@ pub(super) fn restarted(case: &Case) -> Option<Answer> {
         let ended = before.iter().rev().find(|entry| {
             matches!(
                 entry.event,
-                Event::Starts
-                    | Event::Stopped
-                    | Event::Ended(_)
-                    | Event::Died(_)
-                    | Event::OldFile { .. }
+                LogEvent::Starts
+                    | LogEvent::Stopped
+                    | LogEvent::Ended(_)
+                    | LogEvent::Died(_)
+                    | LogEvent::OldFile { .. }
             )
         });
-        let is_crash = !before.is_empty() && ended.is_none_or(|entry| entry.event == Event::Starts);
+        let is_crash =
+            !before.is_empty() && ended.is_none_or(|entry| entry.event == LogEvent::Starts);
         (is_crash && case.is_recent(host.log[last].at, 0.0)).then_some((host, &host.log[last]))
     })?;
     let name = case.host_name(host);
@@ -589,7 +598,7 @@ pub(super) fn not_running(case: &Case) -> Option<Answer> {
 pub(super) fn came_back(case: &Case, outage: &Outage) -> Option<Place> {
     let back = case.hosts.iter().flat_map(|host| &host.log).find(|entry| {
         let joins =
-            matches!(&entry.event, Event::Ring { joined, .. } if outage.outside.is_subset(joined));
+            matches!(&entry.event, LogEvent::Ring { joined, .. } if outage.outside.is_subset(joined));
         let since = outage.at.zip(entry.at).map(|(lost, back)| back.since(lost));
         joins && since.is_some_and(|since| since > 0.0 && since <= SHORT)
     });

@@ -6,7 +6,7 @@ use super::files::removed;
 use super::links::ping;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::Place;
 
@@ -127,21 +127,21 @@ pub(super) fn device(case: &Case) -> Option<Answer> {
     let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
     let silent = shown.find(|(_, quorum)| matches!(quorum.device, Some((0, votes)) if votes > 0));
     let unreachable = case.hosts.iter().find_map(|host| {
-        host.entries(|event| *event == Event::DeviceUnreachable)
+        host.entries(|event| *event == LogEvent::DeviceUnreachable)
             .next_back()
             .map(|entry| (host, entry))
     });
     let is_asked = case
         .hosts
         .iter()
-        .any(|host| host.has_event(|event| *event == Event::WaitsForDevice));
+        .any(|host| host.has_event(|event| *event == LogEvent::WaitsForDevice));
     let (confidence, is_stopped, place) = match (silent, unreachable) {
         (Some((place, quorum)), _) => (Confidence::Certain, !quorum.quorate, *place),
         (None, Some((host, entry))) => {
             let last = host
-                .entries(|event| matches!(event, Event::Quorate(_)))
+                .entries(|event| matches!(event, LogEvent::Quorate(_)))
                 .next_back();
-            let is_stopped = last.is_some_and(|entry| entry.event == Event::Quorate(false));
+            let is_stopped = last.is_some_and(|entry| entry.event == LogEvent::Quorate(false));
             (
                 if is_asked {
                     Confidence::Certain
@@ -174,12 +174,13 @@ pub(super) fn device(case: &Case) -> Option<Answer> {
 /// Returns where a log shows a request to the device, after which quorum was lost nevertheless.
 fn ignored_device_request(case: &Case) -> Option<Place> {
     case.hosts.iter().find_map(|host| {
-        let is_about = |event: &Event| matches!(event, Event::WaitsForDevice | Event::Quorate(_));
+        let is_about =
+            |event: &LogEvent| matches!(event, LogEvent::WaitsForDevice | LogEvent::Quorate(_));
         let mut last = host.entries(is_about).rev();
-        let is_lost = last.next()?.event == Event::Quorate(false);
+        let is_lost = last.next()?.event == LogEvent::Quorate(false);
         let asked = last
             .next()
-            .filter(|entry| is_lost && entry.event == Event::WaitsForDevice)?;
+            .filter(|entry| is_lost && entry.event == LogEvent::WaitsForDevice)?;
         Some(asked.place)
     })
 }
@@ -196,14 +197,14 @@ pub(super) fn waits_for_all(case: &Case) -> Option<Answer> {
     let in_log = || {
         case.hosts.iter().find_map(|host| {
             // An excerpt may lack the line about quorum.
-            let is_about = |event: &Event| match event {
-                Event::WaitsForAll { .. } | Event::Quorate(_) => true,
-                Event::Members(members) => *members == case.nodes,
+            let is_about = |event: &LogEvent| match event {
+                LogEvent::WaitsForAll { .. } | LogEvent::Quorate(_) => true,
+                LogEvent::Members(members) => *members == case.nodes,
                 _ => false,
             };
             let last = host.entries(is_about).next_back()?;
             match last.event {
-                Event::WaitsForAll { votes, expected } if votes < expected => {
+                LogEvent::WaitsForAll { votes, expected } if votes < expected => {
                     Some((last.place, votes, expected))
                 }
                 _ => None,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::links::ping;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::{Case, losses};
-use crate::diagnose::event::Event;
+use crate::diagnose::event::LogEvent;
 use crate::diagnose::host::Host;
 use crate::diagnose::input::{Entry, Place};
 use crate::diagnose::time::Moment;
@@ -104,23 +104,23 @@ pub(super) fn quorate_alone(case: &Case) -> Option<Answer> {
         let loss = losses(host)
             .into_iter()
             .rfind(|loss| !loss.orderly && !loss.are_back)?;
-        let is_quorum = |event: &Event| matches!(event, Event::Quorate(_));
+        let is_quorum = |event: &LogEvent| matches!(event, LogEvent::Quorate(_));
         let position = host
             .log
             .iter()
             .position(|entry| entry.place == loss.entry.place)?;
         let (before, after) = host.log.split_at(position);
         let was_quorate =
-            before.iter().rfind(|entry| is_quorum(&entry.event))?.event == Event::Quorate(true);
+            before.iter().rfind(|entry| is_quorum(&entry.event))?.event == LogEvent::Quorate(true);
         let after: Vec<&Entry> = after[1..]
             .iter()
-            .take_while(|entry| !matches!(entry.event, Event::Ring { .. }))
+            .take_while(|entry| !matches!(entry.event, LogEvent::Ring { .. }))
             .collect();
         let is_minority = loss.members.len() < loss.left.len();
-        let is_finished = after.iter().any(|entry| entry.event == Event::Ready);
-        let is_device = host.has_event(|event| *event == Event::WaitsForDevice);
+        let is_finished = after.iter().any(|entry| entry.event == LogEvent::Ready);
+        let is_device = host.has_event(|event| *event == LogEvent::WaitsForDevice);
         let last = after.iter().rfind(|entry| is_quorum(&entry.event));
-        let keeps = last.is_none_or(|entry| entry.event == Event::Quorate(true));
+        let keeps = last.is_none_or(|entry| entry.event == LogEvent::Quorate(true));
         let place = last.map_or(loss.entry.place, |entry| entry.place);
         (was_quorate && is_minority && is_finished && keeps && !is_device).then_some((
             host,
@@ -184,18 +184,22 @@ pub(super) fn quorate_side(host: &Host) -> Option<Side> {
         });
     }
     // A killed process leaves its last message about quorum in the log; the next one logs none while it has no quorum.
-    let is_about = |event: &Event| {
+    let is_about = |event: &LogEvent| {
         matches!(
             event,
-            Event::Starts | Event::Stopped | Event::Ended(_) | Event::Died(_) | Event::Quorate(_)
+            LogEvent::Starts
+                | LogEvent::Stopped
+                | LogEvent::Ended(_)
+                | LogEvent::Died(_)
+                | LogEvent::Quorate(_)
         )
     };
     let last = host.entries(is_about).next_back()?;
     let members = host.log.iter().rev().find_map(|entry| match &entry.event {
-        Event::Members(members) => Some(members.clone()),
+        LogEvent::Members(members) => Some(members.clone()),
         _ => None,
     })?;
-    let runs = host.no_daemon.is_none() && last.event == Event::Quorate(true);
+    let runs = host.no_daemon.is_none() && last.event == LogEvent::Quorate(true);
     runs.then_some(Side {
         members,
         votes: None,
