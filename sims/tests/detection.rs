@@ -226,7 +226,7 @@ fn a_ring_of_eight_survives_20_percent_loss() {
 }
 
 /// Returns keys that only allow half a token timeout of silence.
-fn impatient() -> TimingKeys {
+fn short_silence() -> TimingKeys {
     TimingKeys {
         detect_silence: Some(500),
         ..keys()
@@ -252,14 +252,14 @@ fn a_ring_survives_pauses_of_half_a_token() {
         assert_eq!(changes_under_pauses(seed, &keys()), 0, "seed {seed}");
     }
     // A shorter silence limit does cause changes.
-    assert!((0..5).any(|seed| changes_under_pauses(seed, &impatient()) > 0));
+    assert!((0..5).any(|seed| changes_under_pauses(seed, &short_silence()) > 0));
 }
 
 /// Includes a node that resumes just after it was declared failed, and finds the others' joins in its socket.
 #[test]
 fn a_false_alarm_increases_the_timeout() {
     for pause in (700..2400).step_by(100).map(Duration::from_millis) {
-        let mut c = started(settings_with(&impatient(), 8, 5));
+        let mut c = started(settings_with(&short_silence(), 8, 5));
         let rings = c.rings(1).len();
         c.pause(2, pause).until_one_ring();
         let alarmed = c.rings(1).len();

@@ -31,7 +31,7 @@ from cluster import ADDRESSES, ROOT, SERVICES, Cluster
 from verbs import VERBS
 
 # Pacemaker detects faults later, fences first, and then decides again.
-PATIENCE = {False: 10.0 + max(SERVICES.values()), True: 90.0}
+TIME_LIMIT = {False: 10.0 + max(SERVICES.values()), True: 90.0}
 
 
 def read_options():
@@ -136,9 +136,9 @@ class Run:
             (self.twice.add if len(running) > 1 else self.twice.discard)(service)
 
     @staticmethod
-    def until(holds, patience):
+    def until(holds, time_limit):
         """Waits for a condition; returns False after a timeout."""
-        end = time.time() + patience
+        end = time.time() + time_limit
         while time.time() < end:
             if holds():
                 return True
@@ -200,14 +200,14 @@ class Run:
         self.until(self.is_whole, 30)
         mended = time.time()
         # Fencing at this point isn't a new fault, but a machine that is off runs nothing.
-        patience = PATIENCE[self.options.pacemaker]
-        placed = self.until(lambda: self.is_whole() and not self.misplaced(), patience)
+        time_limit = TIME_LIMIT[self.options.pacemaker]
+        placed = self.until(lambda: self.is_whole() and not self.misplaced(), time_limit)
         took = time.time() - mended if placed else None
         if placed:
             # Late events still belong to this round.
             time.sleep(2)
         else:
-            self.fail("rounds not placed", f"{' '.join(self.misplaced()) or 'a node'}: not there after {patience:.0f} s")
+            self.fail("rounds not placed", f"{' '.join(self.misplaced()) or 'a node'}: not there after {time_limit:.0f} s")
         self.report(f"round {number}", descriptions, took)
         if not placed:
             self.recover()

@@ -152,18 +152,18 @@ class Cluster:
                        env=self.env, check=True, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                        stderr=subprocess.DEVNULL)
 
-    def ask(self, *words, patience=10):
+    def ask(self, *words, time_limit=10):
         """Runs a command at any running node; returns its output, or None."""
         for host in self.hosts:
             if host.pid() and not host.paused:
-                result = self.lab("exec", host.number, "timeout", patience, self.program, *words)
+                result = self.lab("exec", host.number, "timeout", time_limit, self.program, *words)
                 if result.returncode == 0:
                     return result.stdout
                 self.refused = result.stdout.strip()
         return None
 
     def status(self):
-        result = self.ask("status", "--json", patience=2)
+        result = self.ask("status", "--json", time_limit=2)
         try:
             return json.loads(result)["cluster"] if result else None
         except (ValueError, KeyError):

@@ -29,11 +29,11 @@ class PacemakerCluster(Cluster):
     def lives(pid):
         return subprocess.run(["kill", "-0", pid.strip()], check=False, stderr=subprocess.DEVNULL).returncode == 0
 
-    def ask(self, *words, patience=20):
+    def ask(self, *words, time_limit=20):
         """Runs a command of Pacemaker or pcs at any running node; returns its output, or None."""
         for host in self.hosts:
             if host.pid() and not host.paused:
-                result = self.lab("exec", host.number, "timeout", patience, *words)
+                result = self.lab("exec", host.number, "timeout", time_limit, *words)
                 if result.returncode == 0:
                     return result.stdout
                 self.refused = result.stdout.strip()

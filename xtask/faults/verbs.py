@@ -51,8 +51,8 @@ def move(cluster, draw):
     """Pauses the process that starts an address, during the start or soon after."""
     name, host = draw.choice(list(ADDRESSES)), draw.choice(cluster.hosts)
     delay, seconds = draw.choice([draw.uniform(0, 0.05), draw.uniform(0, 0.8)]), draw.uniform(0.9, 3)
-    cluster.ask("resource", "clear", name, patience=2)
-    cluster.ask("resource", "move-with-constraint", name, host.name, patience=2)
+    cluster.ask("resource", "clear", name, time_limit=2)
+    cluster.ask("resource", "move-with-constraint", name, host.name, time_limit=2)
     time.sleep(delay)
     return pause_for(host, seconds, f"move {name} to {host.name}, which after {delay:.2f} s: ")
 
@@ -127,9 +127,9 @@ def typo(cluster, draw):
     """Configures a resource with the address of a machine outside the cluster, and removes it later."""
     which, seconds = draw.choice([0, 1]), draw.uniform(1, 4)
     cluster.ask("resource", "create", "typo", "ocf:heartbeat:IPaddr2", f"ip={cluster.outsider(which)}", "cidr_netmask=24",
-                patience=2)
+                time_limit=2)
     return Fault(f"configure the address of an outsider for {seconds:.1f} s", [], seconds,
-                 lambda: cluster.ask("resource", "delete", "typo", patience=2))
+                 lambda: cluster.ask("resource", "delete", "typo", time_limit=2))
 
 
 VERBS = {it.__name__: it for it in (kill, pause, move, cut, loss, pair, disk, restart, reload, typo)}

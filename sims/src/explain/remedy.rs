@@ -45,7 +45,7 @@ pub enum Remedy {
     /// Give the nodes a second link of knet in a network of its own.
     SecondLink,
     /// Let links of knet stay up for longer without an answer.
-    PatientLinks,
+    LongerLinkTimeout,
     /// Set `knet_mtu` to a size that every path carries.
     ShorterPackets,
 }
@@ -89,7 +89,7 @@ impl fmt::Display for Remedy {
             Self::SecondLink => f.write_str(
                 "a second link in a network of its own, over another switch: `ring1_addr` in each `node` of every file",
             ),
-            Self::PatientLinks => f.write_str(
+            Self::LongerLinkTimeout => f.write_str(
                 "`knet_ping_timeout: 10000` in `interface` of every file, until the network is repaired",
             ),
             Self::ShorterPackets => f.write_str(
@@ -124,7 +124,7 @@ pub(super) fn remedies_for(question: &Question, fault: &Fault, newer: &[Remedy])
         Cause::Path | Cause::OneNetwork => vec![Remedy::SecondLink],
         Cause::PacketSize => vec![Remedy::ShorterPackets],
         Cause::Files => vec![Remedy::SameFiles],
-        Cause::Loss if question.is_knet => vec![Remedy::PatientLinks],
+        Cause::Loss if question.is_knet => vec![Remedy::LongerLinkTimeout],
         Cause::Pause | Cause::Loss | Cause::StartOrder => Vec::new(),
     }
 }
@@ -216,7 +216,7 @@ impl Remedy {
                     machine.addresses = first.into_iter().chain(second).collect();
                 }
             }
-            Self::PatientLinks => {
+            Self::LongerLinkTimeout => {
                 for machine in setup.machines.values_mut() {
                     let text = &machine.conf;
                     let text = conf::with_key(text, "interface", "knet_ping_timeout", "10000");

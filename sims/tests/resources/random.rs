@@ -21,7 +21,7 @@ const SCHEDULES: u64 = 100;
 /// for it, and the time for agents, generously rounded up.
 const PLACEMENT_LIMIT: Duration = Duration::from_secs(90);
 
-/// The same without a cleanup: the patience of an operator.
+/// The same without a cleanup: how long an operator would wait.
 const UNAIDED_LIMIT: Duration = Duration::from_secs(10);
 
 /// The time for which everything must then stay as it is, and the maximum number of starts meanwhile.
