@@ -22,3 +22,8 @@ pub use follow::{follow, watch};
 pub use hostname::hostname;
 pub use interfaces::{Address, AddressState, Carrier, Interfaces, Link};
 pub use privileges::Privileges;
+
+/// Runs the examples of the README as tests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
