@@ -56,29 +56,29 @@ pub struct Sent {
 /// An event in the life of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordKind {
-    /// It started.
+    /// The node started.
     Started(Store),
-    /// It is waiting for its address.
+    /// The node is waiting for its address.
     Waits,
     /// The socket is bound to this address.
     Bound(IpAddr),
     /// The socket is closed because its address is gone.
     Unbound,
-    /// It receives nothing, not even from itself, and its view is frozen; bound to this address.
+    /// The node receives nothing, not even from itself, and its view is frozen; bound to this address.
     Deaf(IpAddr),
-    /// It exited by itself.
+    /// The node exited by itself.
     Ended(Exit),
-    /// It was killed.
+    /// The node was killed.
     Crashed,
-    /// It left gracefully and announced it.
+    /// The node left gracefully and announced it.
     Left,
-    /// It was paused.
+    /// The node was paused.
     Paused,
-    /// It was resumed.
+    /// The node was resumed.
     Resumed,
-    /// It accepted a message.
+    /// The node accepted a message.
     Sent(MessageId),
-    /// It delivered a message to its processes in a group.
+    /// The node delivered a message to its processes in a group.
     Delivered {
         /// The message; `None` if no node sent it.
         message: Option<MessageId>,

@@ -53,7 +53,7 @@ pub(crate) struct Host {
     pub(crate) detour: Option<(NodeId, Route)>,
     /// How the node is reached, and since when.
     pub(crate) reach: (Reach, Instant),
-    /// What the last event reported.
+    /// The state that the last event reported.
     pub(crate) reported: Reach,
 }
 

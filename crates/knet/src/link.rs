@@ -40,7 +40,7 @@ pub(crate) const PROMPT_LATENCY: Duration = Duration::from_millis(15);
 /// A lost ping is repeated after this fraction of the ping interval, so that packet loss alone brings no link down.
 const REPEAT_PART: u32 = 16;
 
-/// Whether a node has other paths beside a link.
+/// The availability of other paths to a node, apart from one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
     /// No path to the node works.

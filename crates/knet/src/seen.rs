@@ -53,7 +53,7 @@ pub(crate) enum Verdict {
     Stale,
 }
 
-/// What a ping tells about its sender.
+/// The state of a sender, as derived from its ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SenderState {
     /// The sender is still running.

@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 pub enum Cause {
     /// The direction was cut.
     Cut,
-    /// It was lost at random.
+    /// The datagram was lost at random.
     Loss,
-    /// It was longer than the link allows.
+    /// The datagram was longer than the link allows.
     TooLong,
     /// The script requested its loss.
     Chosen,
@@ -23,13 +23,13 @@ pub enum Cause {
     Away,
     /// No host answered for the address.
     NoOwner,
-    /// It went to a second owner of the address.
+    /// The datagram went to a second owner of the address.
     WrongOwner,
     /// Nothing was bound to the address and port.
     NotBound,
     /// The sender's address was not in the receiver's nodelist.
     Unlisted,
-    /// It was sealed with another key than the receiver's.
+    /// The datagram was sealed with another key than the receiver's.
     WrongKey,
     /// The receiver's socket was full.
     Full,

@@ -25,9 +25,9 @@ pub use traffic::{Amount, Traffic};
 /// How a daemon exited by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Exit {
-    /// It exited with this status.
+    /// The daemon exited with this status.
     Status(u8),
-    /// It was killed by this signal: 6 is a failed assertion.
+    /// The daemon was killed by this signal: 6 is a failed assertion.
     Signal(u8),
 }
 

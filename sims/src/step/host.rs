@@ -25,16 +25,16 @@ pub(super) const LATE_MAX: Duration = Duration::from_millis(1);
 /// The daemon.
 #[derive(Debug, Default)]
 pub(super) enum Daemon {
-    /// It isn't running.
+    /// The daemon isn't running.
     #[default]
     Off,
-    /// It is loading until this time, and then looks for its address.
+    /// The daemon is loading until this time, and then looks for its address.
     Loads(Instant),
-    /// It is waiting for its address.
+    /// The daemon is waiting for its address.
     Waits,
-    /// It was started without a usable interface, and receives nothing.
+    /// The daemon was started without a usable interface, and receives nothing.
     Deaf(Box<Boot>, InterfacePoll),
-    /// It is running.
+    /// The daemon is running.
     Runs(Box<Running>),
 }
 

@@ -205,7 +205,7 @@ fn a_resource_that_never_ran_causes_no_fencing() {
     assert_eq!(fencings(&c).len(), 1, "{:?}", fencings(&c));
 }
 
-/// Its timeouts are removed with its definition, and no other node will start it.
+/// A resource's timeouts are removed with its definition, and no other node will start it.
 #[test]
 fn a_deleted_resource_causes_no_fencing() {
     let mut c = running(&device("p1", &[]));

@@ -218,7 +218,7 @@ impl Shared {
             state.extend(until);
             return Ok(Renewal::Renewed);
         };
-        // `tend` checks addresses with an exact lease.
+        // `maintain` checks addresses with an exact lease.
         if self.expiry == Expiry::Seconds && !self.check_position(&mut state)? {
             return Ok(Renewal::Lost);
         }

@@ -22,13 +22,13 @@ const DRAIN: Duration = Duration::from_millis(100);
 /// How a program ended.
 #[derive(Debug)]
 pub(crate) enum Termination {
-    /// It exited with this status.
+    /// The process exited with this status.
     Exited(u8),
-    /// It was killed by a signal that we didn't send.
+    /// The process was killed by a signal that we didn't send.
     Signalled(i32),
-    /// It timed out and was killed by us.
+    /// The process timed out and was killed by us.
     TimedOut,
-    /// It could not be started.
+    /// The process could not be started.
     NotStarted(io::Error),
 }
 

@@ -300,7 +300,7 @@ impl FenceSequence {
         }
         self.failure = None;
         if self.operation == FenceOperation::Off {
-            // Its supplies stay off.
+            // The target's power supplies stay off.
             self.to_restore.clear();
         }
         self.restore();

@@ -22,7 +22,7 @@ impl Cluster<'_> {
             .running
             .clone()
             .into_iter()
-            // What is unmanaged by choice may still run when the node leaves.
+            // A resource that is configured as unmanaged may still run when the node leaves.
             .filter(|r| {
                 !self.rscs[*r].maintenance && (self.rscs[*r].managed || self.rscs[*r].blocked)
             })

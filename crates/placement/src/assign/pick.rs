@@ -18,7 +18,7 @@ impl Cluster<'_> {
     ) -> Vec<(NodeId, Score)> {
         let mut nodes: Vec<(NodeId, Score)> = table.iter().collect();
         if self.config.strategy == Strategy::Balanced {
-            // One node may have more of one resource, the other of another: the result depends on who is compared with whom.
+            // Each node may have more of a different resource, so the result depends on which pairs are compared.
             let order = self.in_table_order(table).into_iter().rev();
             nodes = order.filter_map(|n| Some((n, table.get(n)?))).collect();
         }

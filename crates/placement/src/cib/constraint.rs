@@ -43,7 +43,7 @@ pub struct Location {
     pub lifetime: Option<Rule>,
 }
 
-/// Which resources run together or apart.
+/// A constraint that keeps resources together or apart.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Colocation {
     /// `id`, `rsc`, `with-rsc`, `score`, `rsc-role`, `with-rsc-role`, `node-attribute`, `influence`.

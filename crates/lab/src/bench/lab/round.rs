@@ -54,7 +54,7 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// Runs every fault once. `tell` gets the time that each took, or `None` if the ring did not form, which ends the round.
+    /// Runs every fault once. `report` gets the time that each took, or `None` if the ring did not form, which ends the round.
     pub(super) fn run(
         mut self,
         report: &mut dyn FnMut(Fault, Option<Duration>),
@@ -114,7 +114,7 @@ impl<'a> Round<'a> {
         Ok(Some(()))
     }
 
-    /// Leaves the ring idle for a while, runs `act`, and waits for the ring of `members`.
+    /// Leaves the ring idle for a while, runs `action`, and waits for the ring of `members`.
     fn measure(&mut self, members: &[u32], action: Action) -> Result<Option<Duration>, Failure> {
         let quiet = QUIET + self.rng.duration(2 * self.timing.hold());
         self.wire.watch_for(quiet);
