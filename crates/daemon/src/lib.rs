@@ -261,13 +261,12 @@ fn expiry() -> Expiry {
 /// Adds the settings of the resource manager.
 fn with_resources(node: ringwright_node::Config, expiry: Expiry) -> ringwright_node::Config {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    node.with_resources(Some(manager::Settings {
-        base: None,
-        unix_at_zero: since_1970.map_or(0, |time| time.as_secs()),
-        exact_leases: expiry == Expiry::Exact,
-        secret: secret(),
-        jobs: jobs(),
-    }))
+    let settings = manager::Settings::default()
+        .with_unix_at_zero(since_1970.map_or(0, |time| time.as_secs()))
+        .with_exact_leases(expiry == Expiry::Exact)
+        .with_secret(secret())
+        .with_jobs(jobs());
+    node.with_resources(Some(settings))
 }
 
 /// Returns this node's random part of the secret by which members make each other release addresses.

@@ -83,11 +83,11 @@ fn start(me: u32, peers: &[IpAddr]) -> Result<Node, Box<dyn Error>> {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH)?;
     let config = Config::new(me, nodes.iter().map(|(id, _)| id.0))
         .with_timing(Timing::resolve(&keys, nodes.len())?)
-        .with_resources(Some(Settings {
-            unix_at_zero: since_1970.as_secs(),
-            exact_leases: expiry == Expiry::Exact,
-            ..Settings::default()
-        }));
+        .with_resources(Some(
+            Settings::default()
+                .with_unix_at_zero(since_1970.as_secs())
+                .with_exact_leases(expiry == Expiry::Exact),
+        ));
     let udp = Udp::unicast(NodeId(me), nodes);
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
     let executor = LinuxExecutor::new(Paths::default(), Addresses::BuiltIn(expiry));

@@ -16,21 +16,53 @@ use crate::{Instant, NodeId};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Settings {
-    /// The last stored configuration; `None` on first start, or if it was damaged.
-    pub base: Option<StoredCib>,
-    /// Seconds since 1970 at [`Instant::ZERO`].
-    pub unix_at_zero: u64,
-    /// True if the executor ends leases to within some hundredths of a second, whatever happens to this process. Leases are
-    /// then shorter. Default: no, since kernels count address lifetimes in whole seconds.
+    pub(crate) base: Option<StoredCib>,
+    pub(crate) unix_at_zero: u64,
     #[cfg_attr(feature = "snapshot", serde(default))]
-    pub exact_leases: bool,
-    /// A random secret. The members combine their secrets into [`Output::ClusterSecret`]. 0, the default, contributes nothing.
+    pub(crate) exact_leases: bool,
     #[cfg_attr(feature = "snapshot", serde(default))]
-    pub secret: ClusterSecret,
-    /// Number of agents run at once on this node, unless the cluster option `node-action-limit` is set. Pacemaker runs two per
-    /// processor. Default 0: four.
+    pub(crate) secret: ClusterSecret,
     #[cfg_attr(feature = "snapshot", serde(default))]
-    pub jobs: u32,
+    pub(crate) jobs: u32,
+}
+
+impl Settings {
+    /// Sets the last stored configuration. Default: none, as on the first start, or if it was damaged.
+    #[must_use]
+    pub fn with_base(mut self, base: Option<StoredCib>) -> Self {
+        self.base = base;
+        self
+    }
+
+    /// Sets the seconds since 1970 at [`Instant::ZERO`]. Default 0.
+    #[must_use]
+    pub fn with_unix_at_zero(mut self, seconds: u64) -> Self {
+        self.unix_at_zero = seconds;
+        self
+    }
+
+    /// Declares that the executor ends leases to within some hundredths of a second, whatever happens to this process. Leases are
+    /// then shorter. Default false, since kernels count address lifetimes in whole seconds.
+    #[must_use]
+    pub fn with_exact_leases(mut self, exact: bool) -> Self {
+        self.exact_leases = exact;
+        self
+    }
+
+    /// Sets a random secret. The members combine their secrets into [`Output::ClusterSecret`]. Default 0, which contributes nothing.
+    #[must_use]
+    pub fn with_secret(mut self, secret: ClusterSecret) -> Self {
+        self.secret = secret;
+        self
+    }
+
+    /// Sets the number of agents run at once on this node, unless the cluster option `node-action-limit` is set. Pacemaker runs two
+    /// per processor. Default 0, which means four.
+    #[must_use]
+    pub fn with_jobs(mut self, jobs: u32) -> Self {
+        self.jobs = jobs;
+        self
+    }
 }
 
 /// Events and requests concerning resources.

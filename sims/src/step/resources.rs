@@ -98,12 +98,12 @@ impl Step {
     pub(super) fn manager_settings(&mut self, id: NodeId) -> Option<Settings> {
         let has_manager = self.settings.managers.contains(&id)
             && self.settings.implementation_of(id) == Implementation::Ringwright;
-        has_manager.then(|| Settings {
-            base: self.resources.executors[&id].base.clone(),
-            unix_at_zero: 1_700_000_000,
-            exact_leases: true,
-            secret: [self.rng.bits(), self.rng.bits()],
-            jobs: 0,
+        has_manager.then(|| {
+            Settings::default()
+                .with_base(self.resources.executors[&id].base.clone())
+                .with_unix_at_zero(1_700_000_000)
+                .with_exact_leases(true)
+                .with_secret([self.rng.bits(), self.rng.bits()])
         })
     }
 

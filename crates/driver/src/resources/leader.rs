@@ -92,11 +92,10 @@ pub(crate) fn start(
     store: impl Store,
     address: watch::Receiver<bool>,
 ) -> Result<Node, StartError> {
-    let config = config.with_resources(Some(Settings {
-        unix_at_zero,
-        exact_leases: true,
-        ..Settings::default()
-    }));
+    let settings = Settings::default()
+        .with_unix_at_zero(unix_at_zero)
+        .with_exact_leases(true);
+    let config = config.with_resources(Some(settings));
     let leaders = Leaders::default();
     let mut node = Driver::start_with(config, seed, udp, store, address, leaders.clone())?;
     node.resources.leaders = Some(leaders);

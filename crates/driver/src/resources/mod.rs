@@ -44,10 +44,10 @@ pub(crate) struct Handle {
 
 /// Loads the stored configuration of resources for a node that has a manager.
 pub(crate) fn load(config: Config, store: &mut impl Store) -> io::Result<Config> {
-    let Some(mut settings) = config.resources().cloned() else {
+    let Some(settings) = config.resources().cloned() else {
         return Ok(config);
     };
-    settings.base = store.load_base()?;
+    let settings = settings.with_base(store.load_base()?);
     Ok(config.with_resources(Some(settings)))
 }
 

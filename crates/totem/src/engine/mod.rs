@@ -99,7 +99,8 @@ impl Engine {
             votes = Some(service);
             services.push(VOTEQUORUM);
         }
-        let ring = Ring::new(RingConfig { me, nodes, timing }, stable.ring_seq, seed, now);
+        let ring_config = RingConfig::new(me, nodes).with_timing(timing);
+        let ring = Ring::new(ring_config, stable.ring_seq, seed, now);
         let mut engine = Self {
             me,
             now,

@@ -373,16 +373,11 @@ mod tests {
     use alloc::vec;
 
     use super::super::RingConfig;
-    use super::super::timing::Timing;
     use super::*;
 
     /// Returns true if the token rests after 100 visits without new messages, where the last message is `last`.
     fn rests(last: u32) -> bool {
-        let config = RingConfig {
-            me: NodeId(1),
-            nodes: vec![NodeId(1), NodeId(2)],
-            timing: Timing::new(2),
-        };
+        let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
         let mut cx = Context::new(config, 0, 0, Instant::ZERO);
         let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
         let window = Window::default();

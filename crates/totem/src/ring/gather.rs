@@ -336,7 +336,6 @@ pub(super) fn repeat_join(cx: &mut Context) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::timing::Timing;
     use super::super::{Output, Ring, RingConfig, Source};
     use super::*;
     use crate::wire::{Frame, Writer};
@@ -374,11 +373,7 @@ mod tests {
         fn among(count: u32) -> Self {
             let now = Instant::ZERO;
             let all: Vec<_> = (1..=count).map(NodeId).collect();
-            let config = RingConfig {
-                me: NodeId(1),
-                nodes: all.clone(),
-                timing: Timing::new(all.len()),
-            };
+            let config = RingConfig::new(NodeId(1), all.clone());
             let ring = Ring::new(config, 0, 0, now);
             Self { all, ring, now }
         }

@@ -15,6 +15,7 @@
 
 mod circulation;
 mod commit;
+mod config;
 mod context;
 mod detection;
 mod event;
@@ -43,6 +44,7 @@ use bytes::Bytes;
 use crate::wire::{Frame, HoldCancel, Join, Mcast, MergeDetect, Writer};
 use crate::{Instant, NodeId, RingId};
 use commit::Commit;
+pub use config::RingConfig;
 use context::Context;
 pub use detection::LinkHint;
 pub use event::{Event, GatherReason, PhaseName};
@@ -58,17 +60,6 @@ use timing::Timing;
 
 /// Maximum number of loopback datagrams processed per input; the rest wait for a timeout that is due immediately.
 const LOOPBACK_BATCH: usize = 256;
-
-/// Configuration of a ring.
-#[derive(Clone, Debug)]
-pub struct RingConfig {
-    /// This node.
-    pub me: NodeId,
-    /// All nodes of the nodelist; frames from other nodes are counted and dropped.
-    pub nodes: Vec<NodeId>,
-    /// Timers and constants.
-    pub timing: Timing,
-}
 
 /// Destination of a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -221,18 +221,13 @@ mod tests {
     use alloc::vec;
 
     use super::super::RingConfig;
-    use super::super::timing::Timing;
     use super::*;
     use crate::Instant;
 
     /// The flag is set, but the member that set it is done, or no member ever set it: another one must clear it.
     #[test]
     fn stale_retrans_flag_does_not_block_installation() {
-        let config = RingConfig {
-            me: NodeId(1),
-            nodes: vec![NodeId(1), NodeId(2)],
-            timing: Timing::new(2),
-        };
+        let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
         let mut cx = Context::new(config, 0, 0, Instant::ZERO);
         let mut recovery = Recovery {
             circulation: Circulation::new(Hop::default(), Instant::ZERO),

@@ -1,0 +1,30 @@
+//! The configuration with which a ring starts.
+
+use alloc::vec::Vec;
+
+use super::timing::Timing;
+use crate::NodeId;
+
+/// Configuration of a ring.
+#[derive(Clone, Debug)]
+pub struct RingConfig {
+    pub(super) me: NodeId,
+    pub(super) nodes: Vec<NodeId>,
+    pub(super) timing: Timing,
+}
+
+impl RingConfig {
+    /// Creates node `me`'s configuration. `nodes` is the whole nodelist; frames from other nodes are counted and dropped.
+    #[must_use]
+    pub fn new(me: NodeId, nodes: Vec<NodeId>) -> Self {
+        let timing = Timing::new(nodes.len());
+        Self { me, nodes, timing }
+    }
+
+    /// Sets the timers and constants. Default: [`Timing::new`] for this number of nodes.
+    #[must_use]
+    pub fn with_timing(mut self, timing: Timing) -> Self {
+        self.timing = timing;
+        self
+    }
+}
