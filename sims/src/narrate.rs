@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use ringwright_node::{Event, ring};
+use ringwright_node::Event;
 
 use crate::history::{AppliedVerb, History, Record, RecordKind};
 use crate::script::Verb;
@@ -56,27 +56,10 @@ fn write_verb(story: &mut String, applied: &AppliedVerb, detail: Detail) {
 
 fn text(record: &Record, detail: Detail) -> Option<String> {
     let (needs, text) = match &record.kind {
-        RecordKind::Event(Event::Transitional(c)) => (
-            Detail::Phases,
-            format!("leaves its ring with {:?}, without {:?}", c.members, c.left),
-        ),
-        RecordKind::Event(Event::Regular(c)) => (
-            Detail::Rings,
-            format!("installs {} of {:?}", c.ring_id, c.members),
-        ),
-        RecordKind::Event(Event::Synchronised(ring)) => {
-            (Detail::Phases, format!("is synchronised in {ring}"))
+        RecordKind::Event(event @ (Event::Regular(_) | Event::Quorum { .. })) => {
+            (Detail::Rings, event.to_string())
         }
-        RecordKind::Event(Event::Quorum {
-            quorate, ring_id, ..
-        }) => {
-            let verdict = if *quorate { "quorate" } else { "not quorate" };
-            (Detail::Rings, format!("is {verdict} in {ring_id}"))
-        }
-        RecordKind::Event(Event::Ring(ring::Event::Gather(reason))) => {
-            (Detail::Phases, format!("gathers: {reason}"))
-        }
-        RecordKind::Event(event) => (Detail::Phases, format!("{event:?}")),
+        RecordKind::Event(event) => (Detail::Phases, event.to_string()),
         RecordKind::Resource(event) => (Detail::Phases, event.to_string()),
         RecordKind::Holds { resource, until } => {
             let until = until.map_or(String::new(), |until| format!(" until {until}"));

@@ -483,8 +483,10 @@ fn events_report_changes_on_other_nodes() {
     events.kill().unwrap();
     events.wait().unwrap();
     let event: Value = serde_json::from_str(&seen.unwrap()).unwrap();
-    assert!(
-        event["version"].as_str().unwrap().starts_with("0."),
-        "{event}"
+    let version = event["version"].as_str().unwrap();
+    assert!(version.starts_with("0."), "{event}");
+    assert_eq!(
+        event["text"],
+        format!("the configuration is at version {version}")
     );
 }

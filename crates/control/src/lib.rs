@@ -81,7 +81,7 @@ pub enum Request {
     PlacedCib,
     /// Changes the shared state; returns the new version as text once every member has stored it.
     Change(resources::Change),
-    /// Reports [`resources::ResourceEvent`]s until the client hangs up.
+    /// Reports [`resources::DescribedEvent`]s until the client hangs up.
     ResourceEvents,
     /// Takes one [`report::Payload`] per line until the client shuts down its side; returns the number of delivered messages.
     Send {

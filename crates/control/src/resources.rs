@@ -237,7 +237,17 @@ pub enum Change {
     },
 }
 
-/// A resource event, as shown by `events`.
+/// A resource event with its text, as shown by `events`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DescribedEvent {
+    /// The event, for programs.
+    #[serde(flatten)]
+    pub event: ResourceEvent,
+    /// The event in the words of the daemon's log, with nodes by their names.
+    pub text: String,
+}
+
+/// A resource event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum ResourceEvent {
@@ -336,10 +346,7 @@ pub enum ResourceEvent {
         why: String,
     },
     /// An event without a variant of its own yet.
-    Other {
-        /// A description.
-        what: String,
-    },
+    Other,
     /// Events were lost because the reader was too slow.
     Missed {
         /// The number of lost events.

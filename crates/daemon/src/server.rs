@@ -1,6 +1,7 @@
 //! The control socket, through which the other programs query the daemon.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -10,9 +11,9 @@ use std::time::Duration;
 
 use ringwright::{Node, Refused};
 use ringwright_control::report::{CmapEntry, Dropped, Status};
-use ringwright_control::resources::{Change, ResourceEvent, Resources};
+use ringwright_control::resources::{Change, DescribedEvent, ResourceEvent, Resources};
 use ringwright_control::{Answer, CLIENTS_MAX, FOLLOWERS_MAX, REQUEST_MAX, Request};
-use ringwright_node::manager::{ChangeError, Manager};
+use ringwright_node::manager::{self, ChangeError, Manager};
 use ringwright_node::{GroupName, QuorumCall, Rejected};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::broadcast::error::RecvError;
@@ -413,14 +414,24 @@ impl Daemon {
     /// Reports resource events until the client hangs up.
     async fn follow(&self, mut client: Client) -> io::Result<()> {
         let mut events = self.handle.resource_events();
+        let mut names = BTreeMap::new();
         loop {
             let event = tokio::select! {
                 event = events.recv() => event,
                 () = client.hung_up() => return Ok(()),
             };
             let event = match event {
-                Ok(event) => resources::event(event),
-                Err(RecvError::Lagged(count)) => ResourceEvent::Missed { count },
+                Ok(event) => {
+                    // The nodelist may have changed if the members have.
+                    if names.is_empty() || matches!(event, manager::Event::Settled { .. }) {
+                        names = self.handle.query(resources::names).await.unwrap_or(names);
+                    }
+                    resources::described(event, &names)
+                }
+                Err(RecvError::Lagged(count)) => DescribedEvent {
+                    event: ResourceEvent::Missed { count },
+                    text: format!("missed {count} events: the client read too slowly"),
+                },
                 Err(RecvError::Closed) => {
                     return client.answer(&error::<()>("the node has stopped")).await;
                 }

@@ -1,7 +1,7 @@
 //! Inputs and outputs of the resource manager.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::change::{Change, ChangeError};
 use super::shared::ClusterSecret;
 use super::stored_cib::{CibVersion, ConfigMark, StoredCib};
-use crate::resource::{Action, AttemptId, Fencing, Operation, Outcome, Renewal};
+use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal};
 use crate::{Instant, NodeId};
 
 /// Settings passed to the resource manager at startup.
@@ -326,26 +326,21 @@ impl fmt::Display for AbandonReason {
     }
 }
 
-/// Node ids separated by spaces.
-struct List<'a, I>(&'a I);
-
-impl<'a, I> fmt::Display for List<'a, I>
-where
-    &'a I: IntoIterator<Item = &'a NodeId>,
-{
+impl fmt::Display for Event {
+    /// Formats the event as a log line, with nodes by their ids.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (index, node) in self.0.into_iter().enumerate() {
-            let separator = if index == 0 { "" } else { " " };
-            write!(f, "{separator}{node}")?;
-        }
-        Ok(())
+        self.write(f, &|node| node.to_string())
     }
 }
 
-impl fmt::Display for Event {
-    /// Formats the event as a log line.
+impl Event {
+    /// Formats the event like [`Display`](fmt::Display), with nodes by their names.
+    pub fn with_names(&self, name: impl Fn(NodeId) -> String) -> impl fmt::Display {
+        fmt::from_fn(move |f| self.write(f, &name))
+    }
+
     #[expect(clippy::too_many_lines, reason = "one arm per event")]
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn write(&self, f: &mut fmt::Formatter<'_>, name: &dyn Fn(NodeId) -> String) -> fmt::Result {
         match self {
             Self::Settled {
                 members,
@@ -354,7 +349,7 @@ impl fmt::Display for Event {
                 dc,
             } => {
                 let quorum = if *quorate { "quorate" } else { "no quorum" };
-                let (count, members) = (members.len(), List(members));
+                let (count, members, dc) = (members.len(), list(members, name), name(*dc));
                 write!(
                     f,
                     "members[{count}]: {members} agree on configuration {version}; {quorum}; DC {dc}"
@@ -382,7 +377,7 @@ impl fmt::Display for Event {
             } => write!(
                 f,
                 "{resource}: waiting until the lease of {} has expired",
-                List(holders)
+                list(holders, name)
             ),
             Self::Pauses {
                 resource,
@@ -393,7 +388,11 @@ impl fmt::Display for Event {
                 "{resource}: failed {failures} times in a row; next start here in {pause:?} at the earliest"
             ),
             Self::Revoked { node } => {
-                write!(f, "the host of node {node} has released its leases")
+                write!(
+                    f,
+                    "the host of node {} has released its leases",
+                    name(*node)
+                )
             }
             Self::Stays { node, resources } => {
                 let resources = resources.join(", ");
@@ -422,25 +421,29 @@ impl fmt::Display for Event {
                 write!(f, "{resource}: the lease was not renewed: {renewal}")
             }
             Self::Fenced { node, failure } => match failure {
-                None => write!(f, "node {node} was fenced"),
-                Some(why) => write!(f, "node {node} could not be fenced: {why}"),
+                None => write!(f, "node {} was fenced", name(*node)),
+                Some(why) => write!(f, "node {} could not be fenced: {why}", name(*node)),
             },
             Self::FenceFailed { node, why } => {
-                write!(f, "an attempt to fence node {node} failed: {why}")
+                write!(f, "an attempt to fence node {} failed: {why}", name(*node))
             }
             Self::NotPlaced(why) => write!(f, "cannot be planned: {why}"),
             Self::Features { range: (low, high) } => write!(
                 f,
                 "members run versions {low} to {high}; those below {high} get no resources"
             ),
-            Self::Dropped { from, why } => write!(f, "dropped a message from node {from}: {why}"),
-            Self::Done { .. } => self.fmt_done(f),
+            Self::Dropped { from, why } => {
+                write!(f, "dropped a message from node {}: {why}", name(*from))
+            }
+            Self::Done { .. } => self.write_done(f, name),
         }
     }
-}
 
-impl Event {
-    fn fmt_done(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    fn write_done(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        name: &dyn Fn(NodeId) -> String,
+    ) -> fmt::Result {
         let Self::Done {
             node,
             resource,
@@ -453,10 +456,10 @@ impl Event {
         else {
             return Ok(());
         };
-        let every = interval.as_millis();
+        let (every, node, meaning) = (interval.as_millis(), name(*node), ExitCode::from(*code));
         write!(
             f,
-            "{resource}: {operation}_{every} on node {node}: exit code {code}"
+            "{resource}: {operation}_{every} on node {node}: exit code {code} ({meaning})"
         )?;
         if code != expected {
             write!(f, ", {expected} expected")?;
@@ -468,5 +471,42 @@ impl Event {
             write!(f, ": {reason}")?;
         }
         Ok(())
+    }
+}
+
+/// Returns the names of nodes, separated by spaces.
+fn list<'a>(
+    nodes: impl IntoIterator<Item = &'a NodeId>,
+    name: &dyn Fn(NodeId) -> String,
+) -> String {
+    let names: Vec<_> = nodes.into_iter().copied().map(name).collect();
+    names.join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use super::*;
+
+    #[test]
+    fn an_event_has_the_same_words_with_ids_and_with_names() {
+        let event = Event::Done {
+            node: NodeId(2),
+            resource: "web".into(),
+            operation: Operation::Monitor,
+            interval: Duration::from_secs(10),
+            result: (0, 7),
+            expected: 0,
+            reason: String::new(),
+        };
+        let text = |node| {
+            format!("web: monitor_10000 on node {node}: exit code 7 (not running), 0 expected")
+        };
+        assert_eq!(event.to_string(), text("2"));
+        assert_eq!(
+            event.with_names(|id| format!("host{id}")).to_string(),
+            text("host2")
+        );
     }
 }

@@ -1,12 +1,12 @@
 //! Answers about resources, and changes requested by clients.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ringwright_control::report::Links;
 use ringwright_control::resources::{
-    Change, Changing, Cib, ClusterNode, Failure, Lease, NodeState, Nodes, PastFencing, Resource,
-    ResourceEvent, Resources,
+    Change, Changing, Cib, ClusterNode, DescribedEvent, Failure, Lease, NodeState, Nodes,
+    PastFencing, Resource, ResourceEvent, Resources,
 };
 use ringwright_node::manager::resource::Operation;
 use ringwright_node::manager::{self, Manager, PRIVATE, Presence};
@@ -446,9 +446,26 @@ fn failures(manager: &Manager) -> Vec<Failure> {
     failures
 }
 
-/// Converts an event for clients.
-#[expect(clippy::too_many_lines, reason = "one arm per event")]
-pub(crate) fn event(event: manager::Event) -> ResourceEvent {
+/// Returns the names of the nodes, for [`described`].
+pub(crate) fn names(node: &Node) -> BTreeMap<NodeId, String> {
+    let listed = node.config().nodes().iter();
+    let mut names: BTreeMap<_, _> = listed.map(|entry| (entry.id, entry.cib_name())).collect();
+    if let Some(manager) = node.manager() {
+        let known = manager.shared().nodes.iter();
+        names.extend(known.map(|(id, status)| (*id, status.name.clone())));
+    }
+    names
+}
+
+/// Converts an event for clients. Nodes without a name appear by their ids.
+pub(crate) fn described(event: manager::Event, names: &BTreeMap<NodeId, String>) -> DescribedEvent {
+    let name = |id| names.get(&id).cloned().unwrap_or_else(|| id.to_string());
+    let text = event.with_names(name).to_string();
+    let event = convert(event);
+    DescribedEvent { event, text }
+}
+
+fn convert(event: manager::Event) -> ResourceEvent {
     use manager::Event as E;
     match event {
         E::Settled {
@@ -517,8 +534,6 @@ pub(crate) fn event(event: manager::Event) -> ResourceEvent {
             failure,
         },
         E::NotPlaced(why) => ResourceEvent::NotPlaced { why },
-        other => ResourceEvent::Other {
-            what: other.to_string(),
-        },
+        _ => ResourceEvent::Other,
     }
 }
