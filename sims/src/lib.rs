@@ -4,6 +4,7 @@
 //! runs the production loop on simulated hosts. A cluster is driven by a [`script`] with few verbs, written by hand in a
 //! [`Cluster`] or drawn from a seed by [`schedule`]; the events are recorded in a [`History`] and verified by [`check`], with one
 //! file per property. All randomness derives from one seed, so running a seed twice gives the same [`History::digest`].
+//! [`seeds()`] runs a test with many seeds, and prints how to replay the one that fails.
 
 pub mod check;
 mod cluster;
@@ -20,6 +21,7 @@ pub mod run;
 pub mod scenario;
 pub mod schedule;
 pub mod script;
+mod seeds;
 mod settings;
 pub mod setup;
 pub mod stability;
@@ -38,6 +40,7 @@ pub use history::{
 };
 pub use implementation::{Implementation, UnknownImplementation};
 pub use rng::Rng;
+pub use seeds::seeds;
 pub use settings::Settings;
 pub use setup::{Machine, Setup};
 pub use step::{Environment, Executor, Step};

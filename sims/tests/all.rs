@@ -5,6 +5,7 @@ mod checkers;
 mod detection;
 mod distributions;
 mod earlier_life;
+mod embedding;
 mod explain;
 mod fuzz_corpus;
 mod links;

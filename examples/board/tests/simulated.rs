@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringwright::sans_io::NodeId;
 use ringwright_board::{Board, run};
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Digest, Settings, Turmoil, World};
+use ringwright_sims::{Cluster, Digest, Settings, Turmoil, World, seeds};
 use tokio::sync::watch;
 
 const NODES: u32 = 3;
@@ -80,25 +80,29 @@ impl Boards {
 
 #[test]
 fn a_new_notice_is_shown_everywhere() {
-    let mut boards = Boards::started(1);
-    boards.write(2, "lunch");
-    boards.until_all_show(&["hello from 1", "lunch", "hello from 3"]);
+    seeds([1], |seed| {
+        let mut boards = Boards::started(seed);
+        boards.write(2, "lunch");
+        boards.until_all_show(&["hello from 1", "lunch", "hello from 3"]);
+    });
 }
 
 #[test]
 fn a_notice_disappears_with_its_node() {
-    let mut boards = Boards::started(2);
-    boards.cluster.crash(1);
-    let gone = boards.until_show(&[2, 3], &["hello from 2", "hello from 3"]);
-    // The host refuses the next token, so the others don't wait for the token timeout of 3.65 s.
-    assert!(gone < Duration::from_secs(1), "{gone:?}");
-    boards.cluster.start(1, Store::Kept);
-    boards.until_all_show(&["hello from 1", "hello from 2", "hello from 3"]);
+    seeds([2], |seed| {
+        let mut boards = Boards::started(seed);
+        boards.cluster.crash(1);
+        let gone = boards.until_show(&[2, 3], &["hello from 2", "hello from 3"]);
+        // The host refuses the next token, so the others don't wait for the token timeout of 3.65 s.
+        assert!(gone < Duration::from_secs(1), "{gone:?}");
+        boards.cluster.start(1, Store::Kept);
+        boards.until_all_show(&["hello from 1", "hello from 2", "hello from 3"]);
+    });
 }
 
 #[test]
 fn boards_agree_after_a_partition() {
-    for seed in 0..5 {
+    seeds(0..5, |seed| {
         let mut boards = Boards::started(seed);
         boards.cluster.cut(&[1], &[2, 3]);
         boards.until_show(&[1], &["hello from 1"]);
@@ -109,13 +113,13 @@ fn boards_agree_after_a_partition() {
         boards.until_show(&[2, 3], &["hello from 2", "where is 1?"]);
         boards.cluster.heal();
         boards.until_all_show(&["all alone", "hello from 2", "where is 1?"]);
-    }
+    });
 }
 
 #[test]
 fn a_seed_is_reproducible() {
-    let story = || {
-        let mut boards = Boards::started(7);
+    let story = |seed| {
+        let mut boards = Boards::started(seed);
         boards.write(1, "once");
         boards
             .cluster
@@ -125,5 +129,5 @@ fn a_seed_is_reproducible() {
         boards.until_all_show(&["once", "hello from 2", "hello from 3"]);
         (boards.digest(), boards.shows(1), boards.cluster.now())
     };
-    assert_eq!(story(), story());
+    seeds([7], |seed| assert_eq!(story(seed), story(seed)));
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use ringwright::sans_io::NodeId;
 use ringwright_jobs::{Command, Jobs, work};
 use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Settings, Turmoil};
+use ringwright_sims::{Cluster, Settings, Turmoil, seeds};
 use tokio::sync::watch;
 
 const JOBS: usize = 20;
@@ -51,7 +51,7 @@ async fn run(me: NodeId, node: ringwright::Node, observed: Observed) {
 
 #[test]
 fn a_lost_workers_job_is_done_once() {
-    for seed in 0..3 {
+    seeds(0..3, |seed| {
         let (done, list) = watch::channel(Vec::new());
         let begun = Arc::default();
         let observed = Observed { begun, done };
@@ -77,5 +77,5 @@ fn a_lost_workers_job_is_done_once() {
             begun.len() > JOBS,
             "node 3 had no job when it crashed: {begun:?}"
         );
-    }
+    });
 }

@@ -26,7 +26,7 @@ const TIME_LIMIT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Nodes 1 to n, each with process 1 in one group. A failed expectation panics with the story so far. On drop, all of the world's
-/// [`SAFETY`](World::SAFETY) properties must hold.
+/// [`SAFETY`](World::SAFETY) properties must hold. Inside [`seeds`](crate::seeds()), a failure also prints the line that replays it.
 #[derive(Debug)]
 pub struct Cluster<W: World = Step> {
     world: W,
@@ -310,8 +310,9 @@ impl<W: World> Cluster<W> {
     fn expect(&self, holds: bool, what: &str) {
         assert!(
             holds,
-            "{}\ndid not happen: {what}",
-            story(self.world.history(), Detail::Phases)
+            "{}\ndid not happen: {what} (seed {})",
+            story(self.world.history(), Detail::Phases),
+            self.settings.seed
         );
     }
 }
@@ -323,7 +324,7 @@ impl<W: World> Drop for Cluster<W> {
         }
         if let Err(violation) = self.verdict() {
             let story = story(self.world.history(), Detail::Messages);
-            panic!("{story}\nFAILED {violation}");
+            panic!("{story}\nFAILED {violation} (seed {})", self.settings.seed);
         }
     }
 }

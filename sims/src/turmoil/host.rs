@@ -9,6 +9,7 @@ use bytes::Bytes;
 use ringwright::{Driver, GroupSender, GroupSession, MemoryStore, Node};
 use ringwright_node::{Config, GroupName, Node as Core, NodeId};
 use tokio::sync::{Notify, broadcast, mpsc as orders, watch};
+use tokio::task::JoinSet;
 
 use super::report::{HostReport, Reporter};
 use super::socket::{SharedInFlight, SimulatedTransport, lock};
@@ -20,8 +21,8 @@ use crate::setup::Machine;
 use crate::start::{Boot, Start};
 use crate::world::Status;
 
-/// Interval at which a client polls the state of its node.
-const POLL_INTERVAL: Duration = Duration::from_millis(1);
+/// Interval at which a client checks a quiet node. Every change of its status comes with an event, after which it is read at once.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The application that runs next to every node.
 pub(super) type Application =
@@ -133,8 +134,9 @@ async fn run_node(life: Incarnation, mut boot: Boot) -> ::turmoil::Result {
         return Ok(());
     };
     let mut events = handle.events();
+    let mut applications = JoinSet::new();
     if let Some(application) = application {
-        tokio::spawn(application(reporter.node, handle.clone()));
+        applications.spawn(application(reporter.node, handle.clone()));
     }
     let mut members: BTreeMap<(u32, GroupName), Member> = BTreeMap::new();
     let mut last = None;
@@ -150,6 +152,8 @@ async fn run_node(life: Incarnation, mut boot: Boot) -> ::turmoil::Result {
                 Some(order) => execute(order, &handle, &mut members, &reporter).await,
                 None => break,
             },
+            // tokio catches a task's panic, which must fail the test.
+            Some(ended) = applications.join_next() => ended?,
             () = tokio::time::sleep(POLL_INTERVAL) => {}
         }
         if let Ok(status) = handle.query(status).await
@@ -159,6 +163,8 @@ async fn run_node(life: Incarnation, mut boot: Boot) -> ::turmoil::Result {
             reporter.send(HostReport::Status(Box::new(status)));
         }
     }
+    // The application may still see its node end.
+    applications.detach_all();
     handle.ended().await;
     reporter.send(HostReport::Left);
     Ok(())

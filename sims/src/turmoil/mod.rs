@@ -184,7 +184,9 @@ impl World for Turmoil {
         if self.now() >= limit {
             return false;
         }
-        self.sim.step().expect("simulated hosts return no errors");
+        if let Err(error) = self.sim.step() {
+            panic!("a host failed at {}: {error}", self.now());
+        }
         while let Ok((node, report)) = self.reports.try_recv() {
             self.on_report(node, report);
         }
@@ -250,7 +252,7 @@ fn group_name(name: &str) -> GroupName {
 impl Turmoil {
     /// Creates a world in which an application runs next to every node, like a program that embeds it. `application` is called on
     /// the node's host at each start with the handle to its production loop, and the returned future is polled until it completes
-    /// or the host crashes. tokio's clock advances in virtual time.
+    /// or the host crashes. tokio's clock advances in virtual time. If the future panics, so does the world.
     pub fn with_application<A: Future<Output = ()> + Send + 'static>(
         settings: &Settings,
         application: impl Fn(NodeId, Node) -> A + Send + Sync + 'static,
