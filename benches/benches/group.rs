@@ -20,20 +20,20 @@ fn name() -> GroupName {
     GroupName::new(b"bench").expect("a short name")
 }
 
-fn message(payload: Bytes) -> Message {
-    Message::Cpg(Cpg::Mcast {
+fn message(payload: Bytes) -> Cpg {
+    Cpg::Mcast {
         group: name(),
         pid: PID,
         source: Source::default(),
         payload,
-    })
+    }
 }
 
 /// Encodes messages, queues them, and takes their packets.
 fn packets(lane: &mut SendQueue, arena: &mut Arena, payload: &Bytes, mut take: impl FnMut(Bytes)) {
     for _ in 0..WAITING {
-        let message = message(payload.clone()).encode_in(arena);
-        lane.push(message).expect("a lane with room");
+        let (head, tail) = message(payload.clone()).encode_in(arena);
+        lane.push_parts(head, tail).expect("a lane with room");
     }
     while let Some(room) = lane.room_for_next() {
         let mut w = arena.writer(room);
@@ -95,7 +95,7 @@ fn deliver(c: &mut Criterion) {
         let join = groups.join(PID, &name()).expect("the first");
         groups.on_message(ME, join);
         while groups.poll_event().is_some() {}
-        let encoded = message(payload.clone()).encode();
+        let encoded = Message::Cpg(message(payload.clone())).encode();
         Box::new(move || {
             for _ in 0..WAITING {
                 let Ok(Message::Cpg(message)) = Message::decode(&encoded) else {

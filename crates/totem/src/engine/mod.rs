@@ -407,14 +407,14 @@ impl Engine {
 
     /// Queues a message from a local process, to be sent once services are synchronised.
     fn send_for_client(&mut self, message: cpg::Message) {
-        let message = Message::Cpg(message).encode_in(&mut self.arena);
-        self.queue(message);
+        let (head, tail) = message.encode_in(&mut self.arena);
+        self.queue(head, tail);
     }
 
-    fn queue(&mut self, message: Bytes) {
+    fn queue(&mut self, head: Bytes, tail: Bytes) {
         self.queues
             .normal
-            .push(message)
+            .push_parts(head, tail)
             .expect("the caller has checked for room");
         if !self.queues.synchronising {
             self.ring.wake(self.now, &mut self.queues);

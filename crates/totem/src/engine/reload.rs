@@ -2,6 +2,8 @@
 
 use alloc::boxed::Box;
 
+use bytes::Bytes;
+
 use super::Engine;
 use super::config::{Config, ConfigError};
 use super::io::{Event, Rejected};
@@ -14,7 +16,7 @@ impl Engine {
         self.room_for(0)?;
         let (node, conn) = (self.me, 0);
         let reload = Message::Cfg(cfg::Message::Reload(Source { node, conn }));
-        self.queue(reload.encode());
+        self.queue(reload.encode(), Bytes::new());
         Ok(())
     }
 
@@ -22,7 +24,7 @@ impl Engine {
     pub(super) fn kill(&mut self, node: NodeId, reason: cfg::KillReason) -> Result<(), Rejected> {
         self.room_for(0)?;
         let kill = Message::Cfg(cfg::Message::KillNode { node, reason });
-        self.queue(kill.encode());
+        self.queue(kill.encode(), Bytes::new());
         Ok(())
     }
 
@@ -30,7 +32,10 @@ impl Engine {
     /// delivered: it first sends with the new key, and later refuses the old one.
     pub(super) fn announce_rekey(&mut self, phase: u32) -> Result<(), Rejected> {
         self.room_for(0)?;
-        self.queue(Message::Cfg(cfg::Message::CryptoReconfig { phase }).encode());
+        self.queue(
+            Message::Cfg(cfg::Message::CryptoReconfig { phase }).encode(),
+            Bytes::new(),
+        );
         Ok(())
     }
 

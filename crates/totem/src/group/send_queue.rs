@@ -25,6 +25,29 @@ impl fmt::Display for QueueFull {
 
 impl core::error::Error for QueueFull {}
 
+/// A queued message: `head`, followed by `tail`.
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Queued {
+    head: Bytes,
+    tail: Bytes,
+}
+
+impl Queued {
+    fn len(&self) -> usize {
+        self.head.len() + self.tail.len()
+    }
+
+    /// Writes the bytes from `start` to `end`.
+    fn write(&self, start: usize, end: usize, w: &mut Writer) {
+        let split = self.head.len();
+        w.bytes(&self.head[start.min(split)..end.min(split)]);
+        if end > split {
+            w.bytes(&self.tail[start.saturating_sub(split)..end - split]);
+        }
+    }
+}
+
 /// Messages of this node in sending order.
 ///
 /// Messages are packed as late as possible. One that is partially sent when the configuration changes is resent from the start,
@@ -32,7 +55,7 @@ impl core::error::Error for QueueFull {}
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct SendQueue {
-    messages: VecDeque<Bytes>,
+    messages: VecDeque<Queued>,
     /// Total size of all messages, including the part of the first that was already sent.
     bytes: usize,
     /// Number of bytes of the first message already sent.
@@ -42,9 +65,9 @@ pub struct SendQueue {
     /// True if receivers hold the beginning of a message that will not be continued.
     cut_off: bool,
     room: usize,
-    /// Reused allocation for a packet's pieces.
+    /// Reused allocation for the lengths of a packet's pieces.
     #[cfg_attr(feature = "snapshot", serde(skip))]
-    pieces: Vec<Bytes>,
+    lengths: Vec<usize>,
 }
 
 impl SendQueue {
@@ -65,7 +88,7 @@ impl SendQueue {
             fragment: 0,
             cut_off: false,
             room: net_mtu - PACKET_HEADER_LEN,
-            pieces: Vec::new(),
+            lengths: Vec::new(),
         }
     }
 
@@ -77,6 +100,12 @@ impl SendQueue {
 
     /// Queues a message.
     pub fn push(&mut self, message: Bytes) -> Result<(), QueueFull> {
+        self.push_parts(message, Bytes::new())
+    }
+
+    /// Queues a message that consists of `head`, followed by `tail`.
+    pub fn push_parts(&mut self, head: Bytes, tail: Bytes) -> Result<(), QueueFull> {
+        let message = Queued { head, tail };
         if self.bytes + message.len() > QUEUE_BYTES_MAX {
             return Err(QueueFull);
         }
@@ -136,53 +165,55 @@ impl SendQueue {
     pub fn write_next(&mut self, w: &mut Writer) {
         if core::mem::take(&mut self.cut_off) {
             self.discard_packet().write(w);
-        } else if let Some(mut packet) = self.pack() {
-            packet.write(w);
-            packet.pieces.clear();
-            self.pieces = packet.pieces;
+        } else if !self.messages.is_empty() {
+            self.pack(w);
         }
     }
 
-    fn pack(&mut self) -> Option<Packet> {
+    fn pack(&mut self, w: &mut Writer) {
         let continuation = if self.sent > 0 { self.fragment } else { 0 };
         let mut fragmented = 0;
-        let mut pieces = core::mem::take(&mut self.pieces);
-        let mut room = self.room;
-        while let Some(message) = self.messages.front() {
-            let rest = message.slice(self.sent..);
-            let fits = rest.len() + PIECE_OVERHEAD <= room;
-            let fits_alone = rest.len() + PIECE_OVERHEAD <= self.room;
-            if fits {
-                room -= rest.len() + PIECE_OVERHEAD;
-                pieces.push(rest);
-                self.pop();
-                continue;
-            }
-            if (!pieces.is_empty() && fits_alone) || room <= PIECE_OVERHEAD {
-                break;
-            }
-            pieces.push(rest.slice(..room - PIECE_OVERHEAD));
-            self.fragment = if self.sent == 0 {
-                1
-            } else {
+        if self.plan_pieces() {
+            let continues = self.sent > 0 && self.lengths.len() == 1;
+            self.fragment = if continues {
                 next_fragment(self.fragment)
+            } else {
+                1
             };
             fragmented = self.fragment;
-            self.sent += room - PIECE_OVERHEAD;
-            break;
         }
-        (!pieces.is_empty()).then_some(Packet {
-            fragmented,
-            continuation,
-            pieces,
-        })
+        Packet::write_head(w, fragmented, continuation, self.lengths.iter().copied());
+        for length in &self.lengths {
+            let (message, end) = (&self.messages[0], self.sent + length);
+            message.write(self.sent, end, w);
+            self.sent = end;
+            if end == message.len() {
+                self.bytes -= end;
+                self.sent = 0;
+                self.messages.pop_front();
+            }
+        }
     }
 
-    fn pop(&mut self) {
-        if let Some(message) = self.messages.pop_front() {
-            self.bytes -= message.len();
-            self.sent = 0;
+    /// Sets the lengths of the next packet's pieces. Returns true if the last one doesn't end its message.
+    fn plan_pieces(&mut self) -> bool {
+        self.lengths.clear();
+        let (mut room, mut sent) = (self.room, self.sent);
+        for message in &self.messages {
+            let rest = message.len() - core::mem::take(&mut sent);
+            if rest + PIECE_OVERHEAD <= room {
+                room -= rest + PIECE_OVERHEAD;
+                self.lengths.push(rest);
+                continue;
+            }
+            let fits_next = rest + PIECE_OVERHEAD <= self.room;
+            if fits_next || room <= PIECE_OVERHEAD {
+                break;
+            }
+            self.lengths.push(room - PIECE_OVERHEAD);
+            return true;
         }
+        false
     }
 
     /// Returns a packet that matches no fragment, so that all receivers discard their partial message from us.
@@ -238,6 +269,22 @@ mod tests {
             .collect();
         assert_eq!(lens, [100, 200, 5000, 10]);
         assert!(queue.is_empty());
+    }
+
+    #[test]
+    fn message_in_two_parts_makes_the_same_packets() {
+        let whole: Bytes = (0..=250).cycle().take(5000).collect();
+        for split in [0, 1, 1297, 1298, 1299, 4999, 5000] {
+            let mut queues = [SendQueue::new(MTU), SendQueue::new(MTU)];
+            for queue in &mut queues {
+                queue.push(message(100, 7)).unwrap();
+            }
+            let [one, two] = &mut queues;
+            one.push(whole.clone()).unwrap();
+            two.push_parts(whole.slice(..split), whole.slice(split..))
+                .unwrap();
+            assert_eq!(packets(one), packets(two), "split at {split}");
+        }
     }
 
     #[test]

@@ -91,16 +91,24 @@ impl Packet {
     /// # Panics
     /// If there are more than 65535 pieces, or one is longer: a datagram cannot hold them.
     pub fn write(&self, w: &mut Writer) {
-        w.u16(0)
-            .u16(0)
-            .u8(self.fragmented)
-            .u8(self.continuation)
-            .short_count(self.pieces.len());
-        for piece in &self.pieces {
-            w.short_count(piece.len());
-        }
+        let lengths = self.pieces.iter().map(Bytes::len);
+        Self::write_head(w, self.fragmented, self.continuation, lengths);
         for piece in &self.pieces {
             w.bytes(piece);
+        }
+    }
+
+    /// Writes everything that precedes the pieces.
+    pub(crate) fn write_head(
+        w: &mut Writer,
+        fragmented: u8,
+        continuation: u8,
+        lengths: impl ExactSizeIterator<Item = usize>,
+    ) {
+        w.u16(0).u16(0).u8(fragmented).u8(continuation);
+        w.short_count(lengths.len());
+        for length in lengths {
+            w.short_count(length);
         }
     }
 

@@ -18,12 +18,15 @@ use bytes::Bytes;
 
 use super::{CPG, SERVICE_GROUP, Source, Text, begin_in, begin_service};
 use crate::NodeId;
-use crate::wire::{Malformed, NODES_MAX, Reader, Writer};
+use crate::wire::{Arena, Malformed, NODES_MAX, Reader, Writer};
 
 const PROC_LEN: usize = 168;
 const JOIN_LIST_FIXED_LEN: usize = 24;
 const JOIN_LIST_ENTRY_LEN: usize = 144;
 const DOWNLIST_LEN: usize = 1568;
+
+/// Payloads up to this length are copied when encoded, since a short one may keep a much larger buffer allocated.
+const COPY_MAX: usize = 4096;
 
 /// Length of a [`Message::Mcast`] before its data, in bytes, without the totempg group prefix.
 pub const MCAST_FIXED_LEN: usize = 184;
@@ -213,11 +216,47 @@ impl Message {
         }))
     }
 
-    /// Encodes a message. Messages sent by processes use a buffer created by `room`.
-    pub(super) fn encode(&self, room: &mut dyn FnMut(usize) -> Writer) -> Writer {
+    /// Encodes a message as a head and a tail. A long payload is the tail, to avoid a copy; otherwise that is empty.
+    ///
+    /// # Panics
+    /// If a list exceeds its documented limit, or the message is 4 GiB or more.
+    pub fn encode_in(self, arena: &mut Arena) -> (Bytes, Bytes) {
+        let mut room = |len| arena.writer(len);
+        if self.payload().len() <= COPY_MAX {
+            let w = self.write(self.payload(), &mut room);
+            return (arena.finish(w), Bytes::new());
+        }
+        let w = self.write(&[], &mut room);
+        let tail = match self {
+            Self::Mcast { payload, .. } | Self::Partial { payload, .. } => payload,
+            _ => Bytes::new(),
+        };
+        (arena.finish(w), tail)
+    }
+
+    pub(super) fn encode(&self) -> Writer {
+        self.write(self.payload(), &mut Writer::with_capacity)
+    }
+
+    fn payload(&self) -> &[u8] {
+        match self {
+            Self::Mcast { payload, .. } | Self::Partial { payload, .. } => payload,
+            _ => &[],
+        }
+    }
+
+    /// Encodes the message with `data` in place of its payload. Messages that have one use a buffer created by `room`.
+    fn write(&self, data: &[u8], room: &mut dyn FnMut(usize) -> Writer) -> Writer {
         let mut begin = |function, len, payload: &Bytes| {
             let size = usize::saturating_add(len, payload.len());
-            begin_in(room, SERVICE_GROUP, CPG << 16 | function, size)
+            let mut room = |whole: usize| {
+                room(
+                    whole
+                        .saturating_sub(payload.len())
+                        .saturating_add(data.len()),
+                )
+            };
+            begin_in(&mut room, SERVICE_GROUP, CPG << 16 | function, size)
         };
         match self {
             Self::ProcJoin { group, pid, reason } => encode_proc(0, group, *pid, *reason),
@@ -233,7 +272,7 @@ impl Message {
                 encode_name(group, &mut w);
                 w.count(payload.len()).zeros(4).padded_u32(*pid);
                 source.encode(&mut w);
-                w.bytes(payload);
+                w.bytes(data);
                 w
             }
             Self::Downlist { old_members, left } => encode_downlist(*old_members, left),
@@ -250,7 +289,7 @@ impl Message {
                 w.padded_u32(*msglen).count(payload.len()).zeros(4);
                 w.padded_u32(*pid).padded_u32(kind.number());
                 source.encode(&mut w);
-                w.bytes(payload);
+                w.bytes(data);
                 w
             }
         }

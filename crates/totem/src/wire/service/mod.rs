@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::{Arena, Malformed, Reader, Writer};
+use super::{Malformed, Reader, Writer};
 use crate::{NodeId, RingId};
 
 pub use text::{Text, TooLong};
@@ -155,29 +155,17 @@ impl Message {
     /// If a list exceeds its documented limit, or the message is 4 GiB or more.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        self.write(&mut Writer::with_capacity).finish()
-    }
-
-    /// Like [`Message::encode`], but messages sent by processes use the arena's memory.
-    ///
-    /// # Panics
-    /// Like [`Message::encode`].
-    pub fn encode_in(&self, arena: &mut Arena) -> Bytes {
-        let w = self.write(&mut |capacity| arena.writer(capacity));
-        arena.finish(w)
-    }
-
-    fn write(&self, room: &mut dyn FnMut(usize) -> Writer) -> Writer {
-        match self {
+        let w = match self {
             Self::Barrier { ring } => sync::encode_barrier(*ring),
             Self::ServiceBuild { ring, services } => sync::encode_service_build(*ring, services),
             Self::Cmap(message) => message.encode(),
             Self::Cfg(message) => message.encode(),
-            Self::Cpg(message) => message.encode(room),
+            Self::Cpg(message) => message.encode(),
             Self::Votequorum(message) => message.encode(),
             Self::Unknown { body, .. } => encode_groups(&[SERVICE_GROUP], body),
             Self::OtherGroups { groups, body } => encode_groups(groups, body),
-        }
+        };
+        w.finish()
     }
 }
 
