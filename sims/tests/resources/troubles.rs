@@ -53,7 +53,8 @@ impl Trouble {
 <op id=\"wm\" name=\"monitor\" interval=\"2s\"/></operations></primitive>\
 <clone id=\"db-clone\"><meta_attributes id=\"dm\"><nvpair id=\"dp\" name=\"promotable\" value=\"true\"/>\
 <nvpair id=\"dn\" name=\"notify\" value=\"true\"/></meta_attributes><primitive id=\"db\" class=\"ocf\" provider=\"pacemaker\" \
-type=\"Stateful\"><operations><op id=\"do\" name=\"monitor\" interval=\"3s\"/></operations></primitive></clone>\
+type=\"Stateful\"><operations><op id=\"do\" name=\"monitor\" interval=\"3s\"/>\
+<op id=\"dpm\" name=\"monitor\" interval=\"2s\" role=\"Promoted\"/></operations></primitive></clone>\
 <primitive id=\"power\" class=\"stonith\" type=\"fence_x\"><operations><op id=\"pm\" name=\"monitor\" interval=\"60s\"/>\
 </operations></primitive>"
             }
