@@ -88,7 +88,22 @@ impl Gather {
             return self.commit_if_agreed(cx);
         }
         let news = learn(cx, join) | self.confirm_failed(cx, join);
-        news.then(|| Phase::Gather(Self::enter(cx, GatherReason::Join)))
+        news.then(|| self.enter_again(cx, join))
+    }
+
+    /// Begins again after a JOIN has changed our lists. If it only excludes silent nodes, its sender has already agreed to the new
+    /// lists. corosync waits until the sender repeats its JOIN.
+    fn enter_again(&self, cx: &mut Context, join: &Join) -> Phase {
+        let mut next = Self::enter(cx, GatherReason::Join);
+        let is_silent = |node| !self.heard.contains(node) && cx.installed.members.contains(node);
+        let agrees = cx.timing.suspect_timeout().is_some()
+            && !join.is_leave()
+            && !join.failed_list.is_empty()
+            && join.failed_list.iter().all(is_silent)
+            && cx.installed.members == join.proc_list
+            && cx.lists.equal(&join.proc_list, &join.failed_list);
+        let committed = agrees.then(|| next.on_join(cx, join));
+        committed.flatten().unwrap_or(Phase::Gather(next))
     }
 
     /// If a peer has declared a node failed and we haven't heard from it either, don't wait for it until the consensus timeout.
@@ -457,6 +472,14 @@ mod tests {
         let no_path = [(2, ids([3])), (3, ids([2]))];
         assert_eq!(node.hears(700, &no_path), None);
         assert_eq!(node.ring.cx.lists.failed(), [], "neither has more");
+    }
+
+    #[test]
+    fn first_join_that_excludes_a_silent_member_counts_for_consensus() {
+        let mut node = Node::new();
+        node.ring.cx.installed.members = ids([1, 2, 3]);
+        assert_eq!(node.hears(100, &[(2, ids([]))]), None);
+        assert_eq!(node.hears(50, &[(2, ids([3]))]), Some(ids([1, 2])));
     }
 
     #[test]
