@@ -89,10 +89,18 @@ fn a_broken_path_makes_corosync_form_ring_after_ring() {
     let real = run(&conf(&["10.0.0"], ""), COROSYNC, cut, 60);
     assert!(rings(&real, 3, 20) >= 3, "{}", rings(&real, 3, 20));
     let ours = run(&conf(&["10.0.0"], ""), RINGWRIGHT, cut, 60);
-    assert!(
-        rings(&ours, 3, 22) == 0,
-        "a detour through node 3 keeps the ring"
-    );
+    assert_eq!(rings(&ours, 3, 20), 0, "node 3 relays");
+}
+
+#[test]
+fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
+    for pair in ["1 <> 2", "2 <> 3", "1 <> 3", "1 > 2", "2 > 1", "3 > 1"] {
+        for millis in (8000..8800).step_by(70) {
+            let cut = format!("{millis}ms cut {pair}");
+            let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &cut, 13);
+            assert_eq!([1, 2, 3].map(|node| rings(&run, node, 8)), [0; 3], "{cut}");
+        }
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::io;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_node::{Config, LinkHint, Target};
+use ringwright_node::{Config, LinkHint, NodeId, Target};
 use tokio::sync::watch;
 
 use crate::{
@@ -137,10 +137,10 @@ impl Socket for NetworkSocket {
         }
     }
 
-    fn ping(&mut self) {
+    fn ping(&mut self, node: NodeId) {
         match self {
-            Self::Udp(socket) => socket.ping(),
-            Self::Knet(socket) => socket.ping(),
+            Self::Udp(socket) => socket.ping(node),
+            Self::Knet(socket) => socket.ping(node),
         }
     }
 

@@ -5,7 +5,7 @@ use std::io;
 
 use bytes::Bytes;
 use ringwright_knet::LinkStatus;
-use ringwright_node::{Config, LinkHint, Target};
+use ringwright_node::{Config, LinkHint, NodeId, Target};
 
 use crate::Alarm;
 
@@ -68,9 +68,9 @@ pub trait Socket: Send + 'static {
     /// [`receive`](Self::receive) would return immediately.
     fn link_hint(&mut self) -> Option<LinkHint>;
 
-    /// Pings the hosts of all other nodes once, without waiting. Answers follow as [`LinkHint::HostUp`]. By default, this does
-    /// nothing, and dead hosts are noticed later.
-    fn ping(&mut self) {}
+    /// Pings another node's host once, without waiting. An answer follows as [`LinkHint::HostUp`]. By default, this does nothing,
+    /// and dead hosts are noticed later.
+    fn ping(&mut self, _node: NodeId) {}
 
     /// Discards pending datagrams.
     fn drain(&mut self);

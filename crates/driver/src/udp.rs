@@ -152,15 +152,10 @@ impl Socket for UdpSocket {
         }
     }
 
-    fn ping(&mut self) {
-        if let Ok(own) = self.udp.own() {
-            let others = self
-                .udp
-                .nodes
-                .iter()
-                .filter(|(node, _)| *node != self.udp.me);
-            self.echo
-                .ping(own.ip(), others.map(|&(_, address)| address));
+    fn ping(&mut self, node: NodeId) {
+        let host = self.udp.nodes.iter().find(|(known, _)| *known == node);
+        if let (Ok(own), Some(&(_, host))) = (self.udp.own(), host) {
+            self.echo.ping(own.ip(), host);
         }
     }
 

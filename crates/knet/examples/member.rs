@@ -170,6 +170,8 @@ impl Member {
                             .handle_input(now, input)
                             .map_err(|e| format!("{e:?}"))?;
                     }
+                    // This example doesn't ping hosts.
+                    Output::Alive(_) => {}
                     Output::Event(event) => println!("{now}: {event:?}"),
                 }
             }

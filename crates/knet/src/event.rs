@@ -27,6 +27,9 @@ pub enum Input<'a> {
         /// The Totem message; its target field is filled in here.
         message: &'a [u8],
     },
+    /// The ring pings this node's host. If it does so again within 20 ms, the host hasn't answered, and the node is also pinged through
+    /// another member: see [`Output::Alive`].
+    Check(NodeId),
     /// A deadline of [`Knet::poll_timeout`](crate::Knet::poll_timeout) passed.
     Timeout,
     /// The network reported that a datagram to this address did not arrive (ICMP: port, host or network unreachable).
@@ -81,6 +84,8 @@ pub enum Output {
         /// The message.
         message: Bytes,
     },
+    /// This node has answered an [`Input::Check`] through another member, so the ring must not take its host for dead.
+    Alive(NodeId),
     /// Something to log.
     Event(Event),
 }

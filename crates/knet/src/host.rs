@@ -55,6 +55,8 @@ pub(crate) struct Host {
     pub(crate) reach: (Reach, Instant),
     /// The state that the last event reported.
     pub(crate) reported: Reach,
+    /// When the ring last pinged the node's host.
+    pub(crate) checked: Option<Instant>,
 }
 
 impl Host {
@@ -69,6 +71,7 @@ impl Host {
             detour: None,
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,
+            checked: None,
         }
     }
 

@@ -60,7 +60,7 @@
 //!                     assert_eq!((from, &message[13..]), (NodeId(1), &b"hello"[..]));
 //!                     return;
 //!                 }
-//!                 Output::Event(event) => println!("{event:?}"),
+//!                 other => println!("{other:?}"),
 //!             }
 //!         }
 //!     }

@@ -18,8 +18,8 @@ use crate::stats::LinkStats;
 
 /// Ping interval of a busy link if there is another path to the node.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// The same for a link that carries little more than an idle ring's token.
-const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The same for a link that carries little more than an idle ring's token. The ping leaves with the next message, which saves a wakeup.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(350);
 /// Messages between two pings that make a link busy.
 const BUSY: u32 = 4;
 /// Ping interval while an answer is missing and there is another path.
@@ -122,10 +122,10 @@ impl Link {
         let latency = self.stats.latency.mean * 2;
         let repeat = (interval / REPEAT_PART).max(latency).min(interval);
         let is_redundant = redundancy == Redundancy::Redundant;
-        let check = match self.load {
-            0 => interval,
-            1..BUSY => IDLE_CHECK_INTERVAL.min(interval),
-            BUSY.. => CHECK_INTERVAL.min(interval),
+        let check = match self.carried {
+            _ if self.load >= BUSY => CHECK_INTERVAL.min(interval),
+            Some(at) if at >= pinged + IDLE_CHECK_INTERVAL => IDLE_CHECK_INTERVAL.min(interval),
+            _ => interval,
         };
         let wait = match (self.is_up, self.unanswered) {
             (true, 0) if is_redundant => check,
@@ -225,6 +225,12 @@ impl Link {
         self.carried = Some(now);
         self.load = self.load.saturating_add(1);
         self.stats.sent.data.add(bytes);
+    }
+
+    /// The path may be broken: pings the link like a busy one.
+    pub(crate) fn check_soon(&mut self, now: Instant) {
+        self.carried = Some(now);
+        self.load = self.load.max(BUSY);
     }
 
     /// Returns when the newest answered ping left: earlier datagrams have probably arrived.

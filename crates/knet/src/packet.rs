@@ -3,7 +3,7 @@
 //! | off | size | field |
 //! |---|---|---|
 //! | 0 | u8 | version, 1 |
-//! | 1 | u8 | type: 0x00 data, 0x81 ping, 0x82 pong, 0x83 MTU probe, 0x84 its reply; ringwright's own, which libknet ignores: 0x86 routes, 0x87 detour |
+//! | 1 | u8 | type: 0x00 data, 0x81 ping, 0x82 pong, 0x83 MTU probe, 0x84 its reply; ringwright's own, which libknet ignores: 0x86 routes, 0x87 detour, 0x88 relayed ping |
 //! | 2 | u16 | the node that sends the packet |
 //! | 4 | 2 | 0; newer versions of libknet put the protocol versions here that they support |
 //! | 6 | | data: seq u16, compression u8, 0, broadcast u8, fragments u8, fragment u8, channel u8, then the message or a part of it |
@@ -11,6 +11,7 @@
 //! | 6 | | probe, reply: link u8, size 2 bytes; a probe then has zeros up to the size it tries |
 //! | 6 | | routes: link u8, which libknet checks before it looks at the type, then for each node its id u16, hops u8, payload u16 |
 //! | 6 | | detour: destination u16, origin u16, hops u8, 0, then as data from offset 6 on |
+//! | 6 | | relayed ping: destination u16, origin u16, hops u8, answer u8, time u64 |
 //!
 //! Numbers are in network byte order, except for `time` and `size`, which only their sender reads.
 
@@ -53,6 +54,8 @@ pub enum Body<'a> {
     Routes(Routes<'a>),
     /// Data to be forwarded to a node that its origin can't reach.
     Detour(Detour<'a>),
+    /// A ping or its answer, to be forwarded like a detour.
+    RelayedPing(RelayedPing),
 }
 
 /// A message or a fragment of one.
@@ -131,6 +134,21 @@ pub struct Detour<'a> {
     pub data: Data<'a>,
 }
 
+/// A ping or its answer that is forwarded by other members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RelayedPing {
+    /// Destination.
+    pub to: u16,
+    /// The node that sent it.
+    pub origin: u16,
+    /// Number of members that may still forward it.
+    pub hops: u8,
+    /// True for the answer.
+    pub is_answer: bool,
+    /// The clock of the node that asks, in nanoseconds; the answer repeats it.
+    pub time: u64,
+}
+
 /// Why bytes aren't a valid packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -169,6 +187,7 @@ impl<'a> Packet<'a> {
             0x84 => Body::Reply(Probe::decode(rest)?),
             0x86 => Body::Routes(Routes::decode(rest)?),
             0x87 => Body::Detour(Detour::decode(rest)?),
+            0x88 => Body::RelayedPing(RelayedPing::decode(rest)?),
             _ => return Err(Malformed::Type(kind)),
         };
         Ok(Self { node, body })
@@ -185,6 +204,7 @@ impl<'a> Packet<'a> {
             Body::Reply(_) => 0x84,
             Body::Routes(_) => 0x86,
             Body::Detour(_) => 0x87,
+            Body::RelayedPing(_) => 0x88,
         };
         to.extend_from_slice(&[VERSION, kind, high, low, 0, 0]);
         match &self.body {
@@ -196,6 +216,7 @@ impl<'a> Packet<'a> {
                 to.extend_from_slice(routes.routes.as_flattened());
             }
             Body::Detour(detour) => detour.encode(to),
+            Body::RelayedPing(ping) => ping.encode(to),
         }
     }
 }
@@ -325,6 +346,27 @@ impl<'a> Detour<'a> {
         to.extend_from_slice(&self.origin.to_be_bytes());
         to.extend_from_slice(&[self.hops, 0]);
         self.data.encode(to);
+    }
+}
+
+impl RelayedPing {
+    fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+        let (&[t0, t1, o0, o1, hops, answer], rest) =
+            bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
+        Ok(Self {
+            to: u16::from_be_bytes([t0, t1]),
+            origin: u16::from_be_bytes([o0, o1]),
+            hops,
+            is_answer: answer != 0,
+            time: u64::from_be_bytes(*rest.first_chunk().ok_or(Malformed::Truncated)?),
+        })
+    }
+
+    fn encode(&self, to: &mut Vec<u8>) {
+        to.extend_from_slice(&self.to.to_be_bytes());
+        to.extend_from_slice(&self.origin.to_be_bytes());
+        to.extend_from_slice(&[self.hops, self.is_answer.into()]);
+        to.extend_from_slice(&self.time.to_be_bytes());
     }
 }
 

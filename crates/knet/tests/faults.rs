@@ -342,6 +342,22 @@ fn a_third_member_forwards_messages_of_a_cut_pair() {
 }
 
 #[test]
+fn a_repeated_check_is_answered_through_a_third_member() {
+    let mut network = Network::new(3, 1, Some(&secret()));
+    network.run(MILLIS * 2000);
+    network.set_cut(1, 2, 0, true);
+    let check = |network: &mut Network| {
+        network.input(1, Input::Check(NodeId(2)));
+        network.run(MILLIS * 5);
+        std::mem::take(&mut network.alive)
+    };
+    assert_eq!(check(&mut network), [], "the host may still answer");
+    assert_eq!(check(&mut network), [(1, NodeId(2))]);
+    network.set_cut(3, 2, 0, true);
+    assert_eq!(check(&mut network), [], "no path is left");
+}
+
+#[test]
 fn a_chain_of_members_forwards_messages() {
     let mut network = Network::new(4, 1, None);
     for (one, other) in [(1, 3), (1, 4), (2, 4)] {

@@ -68,6 +68,8 @@ pub(crate) struct Network {
     pub(crate) mtu: usize,
     pub(crate) delivered: Vec<(Instant, u32, String)>,
     pub(crate) events: Vec<(Instant, u32, Event)>,
+    /// Nodes that got an answer through another member, and from whom.
+    pub(crate) alive: Vec<(u32, NodeId)>,
     /// All datagrams sent.
     pub(crate) log: Vec<Datagram>,
     pub(crate) seed: u64,
@@ -97,6 +99,7 @@ impl Network {
             mtu: 1500,
             delivered: Vec::new(),
             events: Vec::new(),
+            alive: Vec::new(),
             log: Vec::new(),
             seed: 88_172_645_463_325_252,
             queue: BTreeMap::new(),
@@ -169,6 +172,7 @@ impl Network {
                     let text = String::from_utf8(message[13..].to_vec()).unwrap();
                     self.delivered.push((self.now, node, text));
                 }
+                Output::Alive(other) => self.alive.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),
             }
         }

@@ -97,9 +97,9 @@ pub enum Output {
     Group(group::Event),
     /// Discard all datagrams queued in the sockets.
     Drain,
-    /// Ping the hosts of all other nodes once, and report each answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this:
-    /// a dead host is then noticed later.
-    Ping,
+    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this: a dead host is
+    /// then noticed later.
+    Ping(NodeId),
     /// An event to report.
     Event(Event),
     /// Output of the resource manager. There is none without the feature `resources`.
@@ -115,7 +115,7 @@ impl From<totem::Output> for Output {
             totem::Output::Transmit { to, bytes } => Self::Transmit { to, bytes },
             totem::Output::Group(event) => Self::Group(event),
             totem::Output::Drain => Self::Drain,
-            totem::Output::Ping => Self::Ping,
+            totem::Output::Ping(node) => Self::Ping(node),
             totem::Output::Event(event) => Self::Event(event),
             totem::Output::Left => Self::Left,
         }

@@ -206,7 +206,7 @@ impl Running {
                 }
                 Output::Group(_)
                 | Output::Drain
-                | Output::Ping
+                | Output::Ping(_)
                 | Output::Event(_)
                 | Output::Left => {}
             }

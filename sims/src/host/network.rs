@@ -505,14 +505,20 @@ impl Network {
         station.listener(flight.destination, flight.port)?.link
     }
 
-    /// Sends pings from a machine to the machines that its daemon knows.
-    pub fn ping(&mut self, now: Instant, from: NodeId, mut fly: impl FnMut(Instant, Flight)) {
+    /// Sends pings from a machine to the addresses that its daemon knows for `node`.
+    pub fn ping(
+        &mut self,
+        now: Instant,
+        from: NodeId,
+        node: NodeId,
+        mut fly: impl FnMut(Instant, Flight),
+    ) {
         for socket in self.sockets(from).to_vec() {
             if socket.bound == Bound::Closed || !self.interface(from).is_usable(socket.address) {
                 continue;
             }
-            for &(_, destination) in &socket.peers {
-                if destination == socket.address {
+            for &(peer, destination) in &socket.peers {
+                if peer != node || destination == socket.address {
                     continue;
                 }
                 if let Some(to) = self.owner(now, from, destination) {

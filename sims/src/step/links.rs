@@ -88,18 +88,18 @@ impl Links {
 impl Step {
     /// Passes an input to the links of a daemon. Returns false if it has none.
     pub(super) fn link_input(&mut self, id: NodeId, input: Input<'_>) -> bool {
-        for message in self.through_links(id, input) {
-            self.input(id, node::Input::Datagram(message));
+        for input in self.through_links(id, input) {
+            self.input(id, input);
         }
         self.host(id).links().is_some()
     }
 
-    /// Passes an input to the links, carries out their outputs, and returns the messages that have arrived.
-    fn through_links(&mut self, id: NodeId, input: Input<'_>) -> Vec<Bytes> {
+    /// Passes an input to the links, carries out their outputs, and returns the resulting inputs of the node.
+    fn through_links(&mut self, id: NodeId, input: Input<'_>) -> Vec<node::Input> {
         let now = self.host(id).clock.local(self.now);
-        let mut messages = Vec::new();
+        let mut inputs = Vec::new();
         let Some(links) = self.host(id).links() else {
-            return messages;
+            return inputs;
         };
         links.handle_input(now, input);
         while let Some(output) = self.host(id).links().and_then(Links::poll_output) {
@@ -113,11 +113,14 @@ impl Step {
                         links.handle_input(now, Input::TooLong { link, to, mtu });
                     }
                 }
-                Output::Deliver { message, .. } => messages.push(message),
+                Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
+                Output::Alive(peer) => {
+                    inputs.push(node::Input::LinkHint(LinkHint::ProcessUp(peer)));
+                }
                 Output::Event(_) => {}
             }
         }
-        messages
+        inputs
     }
 
     fn transmit_on(&mut self, from: NodeId, link: u8, to: IpAddr, bytes: &Bytes) {

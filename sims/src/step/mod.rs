@@ -411,7 +411,10 @@ impl Step {
                 Output::Transmit { to, bytes } => self.transmit(id, to, &bytes),
                 Output::Group(event) => self.record_group_event(id, event),
                 Output::Drain => self.drain(id),
-                Output::Ping => self.ping(id),
+                Output::Ping(node) => {
+                    self.ping(id, node);
+                    self.link_input(id, ringwright_knet::Input::Check(node));
+                }
                 Output::Event(event) => {
                     let life = self.host(id).life;
                     let phase = phase_entered(&event);
@@ -488,7 +491,7 @@ impl Step {
         });
     }
 
-    fn ping(&mut self, from: NodeId) {
+    fn ping(&mut self, from: NodeId, node: NodeId) {
         let Self {
             now,
             network,
@@ -496,7 +499,7 @@ impl Step {
             flight_count,
             ..
         } = self;
-        network.ping(*now, from, |at, flight| {
+        network.ping(*now, from, node, |at, flight| {
             *flight_count += 1;
             flights.insert((at, *flight_count), flight);
         });

@@ -298,11 +298,11 @@ impl Socket for SimulatedSocket {
         self.hints.pop_front()
     }
 
-    fn ping(&mut self) {
+    fn ping(&mut self, node: NodeId) {
         let mut in_flight = lock(&self.in_flight);
         let InFlight { network, flown, .. } = &mut *in_flight;
         let mut pings = Vec::new();
-        network.ping(now(), self.machine, |at, ping| pings.push((at, ping)));
+        network.ping(now(), self.machine, node, |at, ping| pings.push((at, ping)));
         for (at, ping) in pings {
             if let Arrival::Answered = network.arrive(at, &ping)
                 && let Some((back, pong)) = network.answer(at, &ping)

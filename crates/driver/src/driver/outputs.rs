@@ -54,9 +54,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                         socket.drain();
                     }
                 }
-                Output::Ping => {
+                Output::Ping(node) => {
                     if let Some(socket) = &mut self.socket {
-                        socket.ping();
+                        socket.ping(node);
                     }
                 }
                 Output::Event(event) => self.on_event(event),

@@ -39,7 +39,10 @@ impl Digest {
             }
             Output::Group(event) => self.debug(4, event),
             Output::Drain => self.number(5),
-            Output::Ping => self.number(10),
+            Output::Ping(node) => {
+                self.number(10);
+                self.number(node.0.into());
+            }
             Output::Event(event) => self.debug(6, event),
             Output::Left => self.number(7),
             // The `Debug` output would contain the whole configuration twice.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_knet::{Event, Input, Knet as Protocol, LinkStatus, Output, Rekey, Slots};
-use ringwright_node::{Instant, LinkHint, Target};
+use ringwright_node::{Instant, LinkHint, NodeId, Target};
 use tokio::task::yield_now;
 use tokio::time;
 
@@ -106,6 +106,7 @@ impl Layer {
             match output {
                 Output::Transmit { link, to, bytes } => self.outgoing.push(((link, to), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
+                Output::Alive(node) => self.hints.push_back(LinkHint::ProcessUp(node)),
                 Output::Event(event) => {
                     if let Event::LinkUp { node, .. } = event {
                         self.hints.push_back(LinkHint::ProcessUp(node));
@@ -194,7 +195,8 @@ impl KnetSocket {
 
     /// Waits until there is something to do.
     async fn wait(&mut self) {
-        if !self.layer.arrived.is_empty() || self.consecutive_batches > 0 {
+        let has_work = !self.layer.arrived.is_empty() || !self.layer.outgoing.is_empty();
+        if has_work || self.consecutive_batches > 0 {
             return;
         }
         let deadlines = [self.layer.deadline(), self.ports.deadline()];
@@ -351,12 +353,15 @@ impl Socket for KnetSocket {
         None
     }
 
-    fn ping(&mut self) {
+    fn ping(&mut self, node: NodeId) {
+        self.layer.input(Input::Check(node));
         for link in links() {
             let end = &mut self.ports.ends[usize::from(link)];
             if let Some(own) = end.address.filter(|_| end.port.is_some()) {
-                let paths = self.layer.protocol.config().paths(link);
-                end.echo.ping(own.ip(), paths.map(|(_, to)| to.ip()));
+                let mut paths = self.layer.protocol.config().paths(link);
+                if let Some((_, to)) = paths.find(|(peer, _)| *peer == node) {
+                    end.echo.ping(own.ip(), to.ip());
+                }
             }
         }
     }

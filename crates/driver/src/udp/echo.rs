@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use socket2::{Domain, Protocol, Socket, Type};
+use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time;
 
@@ -33,8 +33,8 @@ struct Open {
 }
 
 impl Echo {
-    /// Pings each address once. Does nothing if this process may not ping.
-    pub(crate) fn ping(&mut self, own: IpAddr, hosts: impl Iterator<Item = IpAddr>) {
+    /// Pings a host once. Does nothing if this process may not ping.
+    pub(crate) fn ping(&mut self, own: IpAddr, host: IpAddr) {
         if self.open.is_none() && !self.forbidden {
             self.open = Open::new(own).ok();
             self.forbidden = self.open.is_none();
@@ -44,10 +44,9 @@ impl Echo {
         };
         open.last = time::Instant::now();
         let request = request(own, id());
-        for host in hosts {
-            // An unreachable host is treated like one that doesn't answer.
-            let _ = open.socket.try_send_to(&request, SocketAddr::new(host, 0));
-        }
+        // An unreachable host is treated like one that doesn't answer. Tokio wouldn't send before it has polled a new socket.
+        let to = SocketAddr::new(host, 0).into();
+        let _ = SockRef::from(&open.socket).send_to(&request, &to);
     }
 
     /// Waits for a packet.

@@ -117,5 +117,5 @@ impl Envelope {
 ///
 /// The HMAC doesn't tell two ciphers apart when a cluster changes its cipher but keeps the key.
 fn is_packet(bytes: &[u8]) -> bool {
-    matches!(bytes, [1, kind, ..] if kind & 0x78 == 0)
+    matches!(bytes, [1, kind, ..] if kind & 0x78 == 0 || *kind == 0x88)
 }

@@ -16,7 +16,7 @@ use crate::packet::{Body, Data, Detour, Route, Routes};
 use crate::{DropReason, Event};
 
 /// Maximum number of members that forward a packet.
-const HOPS_MAX: u8 = 8;
+pub(super) const HOPS_MAX: u8 = 8;
 /// Time between two advertisements, longer in large clusters. Changes are advertised at once.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of routes in a packet, which then fits every path.
@@ -200,7 +200,7 @@ impl Knet {
         self.forward(now, next, Body::Detour(detour), patch);
     }
 
-    fn forward(
+    pub(super) fn forward(
         &mut self,
         now: Instant,
         next: NodeId,
@@ -233,17 +233,8 @@ impl Knet {
         if to == self.config.me {
             return self.data(origin, &detour.data);
         }
-        let index = self.find(to).ok_or(DropReason::Misdirected)?;
         let hops = detour.hops.checked_sub(1).ok_or(DropReason::Misdirected)?;
-        self.outbox.stats.forwarded += 1;
-        let host = &self.hosts[index];
-        let next = if host.is_direct() {
-            Some(to)
-        } else {
-            host.detour.map(|(next, _)| next)
-        };
-        let knows_detours = !host.is_direct() || !host.routes.is_empty();
-        let Some(next) = next.filter(|&next| next != from) else {
+        let Some((next, knows_detours)) = self.next_hop(from, to)? else {
             return Ok(());
         };
         if knows_detours {
@@ -254,6 +245,22 @@ impl Knet {
             self.forward(now, next, Body::Data(Data { seq, ..detour.data }), |_| ());
         }
         Ok(())
+    }
+
+    /// Returns the neighbour that gets a packet which `from` has sent here for `to`, and whether it is a ringwright node.
+    pub(super) fn next_hop(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+    ) -> Result<Option<(NodeId, bool)>, DropReason> {
+        let host = &self.hosts[self.find(to).ok_or(DropReason::Misdirected)?];
+        self.outbox.stats.forwarded += 1;
+        let next = if host.is_direct() {
+            Some((to, !host.routes.is_empty()))
+        } else {
+            host.detour.map(|(next, _)| (next, true))
+        };
+        Ok(next.filter(|&(next, _)| next != from))
     }
 
     /// Returns this node's number for a forwarded message, the same for all of its fragments.

@@ -1,5 +1,6 @@
 //! The state machine.
 
+mod checks;
 mod detours;
 mod receiving;
 mod sending;
@@ -77,6 +78,7 @@ impl Knet {
                 }
             }
             Input::Send { to, message } => self.send(now, to, message)?,
+            Input::Check(node) => self.check(now, node)?,
             Input::Timeout => self.timeout(now),
             Input::Unreachable { link, to } => self.refused(now, link, to),
             Input::TooLong { link, to, mtu } => self.too_long(now, link, to, mtu),

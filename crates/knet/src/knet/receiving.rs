@@ -36,8 +36,22 @@ impl Knet {
         let index = self
             .find(NodeId(packet.node.into()))
             .ok_or(DropReason::Node)?;
-        let (number, is_data) = match packet.body {
-            Body::Data(_) | Body::Routes(_) | Body::Detour(_) => (link, true),
+        self.on_packet(now, index, (link, from), packet.body, len)
+    }
+
+    /// Handles a packet of `len` bytes from the host at `index`, which arrived on this link from this address.
+    fn on_packet(
+        &mut self,
+        now: Instant,
+        index: usize,
+        (link, from): (u8, IpAddr),
+        body: Body<'_>,
+        len: usize,
+    ) -> Result<(), DropReason> {
+        let (number, is_data) = match body {
+            Body::Data(_) | Body::Routes(_) | Body::Detour(_) | Body::RelayedPing(_) => {
+                (link, true)
+            }
             Body::Ping(ping) | Body::Pong(ping) => (ping.link, false),
             Body::Probe(probe) | Body::Reply(probe) => (probe.link, false),
         };
@@ -53,7 +67,7 @@ impl Knet {
             .ok_or(DropReason::Address)?;
         path.hear(now);
         let received = &mut path.stats.received;
-        match packet.body {
+        match body {
             Body::Data(data) => {
                 received.data.add(len);
                 let number = path.number;
@@ -64,6 +78,10 @@ impl Knet {
                 received.data.add(len);
                 let from = host.id;
                 self.detour(now, from, detour)?;
+            }
+            Body::RelayedPing(ping) => {
+                let from = host.id;
+                self.on_relayed_ping(now, from, ping)?;
             }
             Body::Routes(routes) => self.on_routes(now, index, routes),
             Body::Ping(ping) => {
@@ -81,6 +99,7 @@ impl Knet {
             Body::Pong(ping) => {
                 received.pong.add(len);
                 self.pong(now, index, ping);
+                self.postpone_wakeup(now);
             }
             Body::Probe(probe) => {
                 received.mtu.add(len);

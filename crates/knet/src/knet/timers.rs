@@ -32,6 +32,17 @@ impl Knet {
             }
         }
         self.advertise_routes(now);
+        self.wake = self.next_deadline(now);
+    }
+
+    /// A pong has arrived: don't wake up to repeat its ping.
+    pub(super) fn postpone_wakeup(&mut self, now: Instant) {
+        if self.wake > now {
+            self.wake = self.next_deadline(now).max(now);
+        }
+    }
+
+    fn next_deadline(&self, now: Instant) -> Instant {
         let deadlines = self.hosts.iter().flat_map(|host| {
             host.links.iter().flat_map(|link| {
                 let ping = Some(link.next_ping(host.redundancy(link.number)));
@@ -41,7 +52,7 @@ impl Knet {
         });
         let routes = (self.hosts.len() > 1 && self.config.detours).then_some(self.next_routes);
         let next = deadlines.chain(routes).min();
-        self.wake = next.unwrap_or(now + Duration::from_hours(1));
+        next.unwrap_or(now + Duration::from_hours(1))
     }
 
     /// Returns true if the path's MTU is discovered, and the node answers.

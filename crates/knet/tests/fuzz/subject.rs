@@ -71,6 +71,7 @@ fn inputs(mut data: &[u8]) {
                     message: &bytes,
                 }
             }
+            4 if link >= 0x80 => Input::Check(NodeId(which.into())),
             4 => Input::Unreachable { link: link % 2, to },
             5 => Input::TooLong {
                 link: link % 2,
@@ -117,7 +118,7 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
                 }
             }
             Some(Output::Deliver { message, .. }) => assert!(message.len() <= MESSAGE_LEN_MAX),
-            Some(Output::Event(_)) => {}
+            Some(Output::Event(_) | Output::Alive(_)) => {}
         }
     }
 }

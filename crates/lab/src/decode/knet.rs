@@ -52,6 +52,8 @@ pub(crate) enum Kind {
     Reply(Probe),
     /// Lists the nodes that the sender reaches; only ringwright's nodes send it.
     Routes,
+    /// A ping or its answer that another member forwards; only ringwright's nodes send it.
+    RelayedPing,
     /// A fragment of a message that isn't complete yet.
     Fragment,
     /// A duplicate message, from another link or a second capture point.
@@ -238,6 +240,7 @@ impl Reader {
             Body::Probe(probe) => Err(Kind::Probe(probe)),
             Body::Reply(probe) => Err(Kind::Reply(probe)),
             Body::Routes(_) => Err(Kind::Routes),
+            Body::RelayedPing(_) => Err(Kind::RelayedPing),
             Body::Data(data) => self.message(datagram, node, receiver, &data),
             Body::Detour(detour) => {
                 let origin = NodeId(detour.origin.into());

@@ -102,7 +102,8 @@ impl Decoder {
             Kind::Pong(ping) => (Type::Link, Fields::new("pong").with("link", ping.link)),
             Kind::Probe(probe) => (Type::Link, Fields::new("probe").with("link", probe.link)),
             Kind::Reply(probe) => (Type::Link, Fields::new("reply").with("link", probe.link)),
-            Kind::Routes => (Type::Link, Fields::new("ways")),
+            Kind::Routes => (Type::Link, Fields::new("routes")),
+            Kind::RelayedPing => (Type::Link, Fields::new("relayed ping")),
             Kind::Encrypted => (Type::Encrypted, Fields::new("")),
             Kind::Unreadable(why) => (Type::Foreign, Fields::new(why)),
         };

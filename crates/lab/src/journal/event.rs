@@ -34,7 +34,9 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
                 .with("expected_votes", stable.expected_votes)
         }
         Output::Resource(output) => resource::output(output),
-        Output::Ping => EntryBody::new("ping", "pings the other hosts").at(Detail::Inputs),
+        Output::Ping(node) => {
+            EntryBody::new("ping", format!("pings the host of node {node}")).at(Detail::Inputs)
+        }
         Output::Drain => EntryBody::new("drain", "discards the datagrams that wait in its socket"),
         Output::Left => EntryBody::new("left", "has sent its leave message").at(Detail::Groups),
     })

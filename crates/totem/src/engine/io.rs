@@ -213,9 +213,9 @@ pub enum Output {
     Group(group::Event),
     /// Discard all datagrams pending in the sockets.
     Drain,
-    /// Ping the hosts of all other nodes once, and report each answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this:
-    /// a dead host is then noticed later.
-    Ping,
+    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`]. Hosts that can't do so ignore this: a dead host is
+    /// then noticed later.
+    Ping(NodeId),
     /// Report an event.
     Event(Event),
     /// The node has left the ring: stop.

@@ -460,7 +460,7 @@ impl Engine {
                 ring::Output::Transitional(configuration) => self.on_transitional(configuration),
                 ring::Output::Regular(configuration) => self.on_regular(configuration),
                 ring::Output::Drain => self.outputs.push_back(Output::Drain),
-                ring::Output::Ping => self.outputs.push_back(Output::Ping),
+                ring::Output::Ping(node) => self.outputs.push_back(Output::Ping(node)),
                 ring::Output::Event(event) => self.event(Event::Ring(event)),
             }
         }

@@ -12,7 +12,7 @@ pub enum LinkHint {
     PortUnreachable(NodeId),
     /// This node's host has answered a ping.
     HostUp(NodeId),
-    /// This node's process has answered, as on a knet link that works again.
+    /// This node's process has answered, on a knet link that works again or through another member.
     ProcessUp(NodeId),
     /// The local address or carrier is gone, so no other node can be heard.
     LinkDown,

@@ -124,8 +124,8 @@ pub enum Output {
     Drain,
     /// Report an event.
     Event(Event),
-    /// Ping the hosts of all other nodes once, and report each answer as [`LinkHint::HostUp`].
-    Ping,
+    /// Ping this node's host once, and report an answer as [`LinkHint::HostUp`].
+    Ping(NodeId),
 }
 
 /// Source of packets to send when the token arrives.
@@ -206,7 +206,10 @@ impl Ring {
             LinkHint::PortUnreachable(node) if detection.refused => self.on_refused(node),
             LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
             LinkHint::HostUp(node) => self.cx.pings.answer(node, now),
-            LinkHint::ProcessUp(node) => self.cx.outsiders.on_message(node, now),
+            LinkHint::ProcessUp(node) => {
+                self.cx.outsiders.on_message(node, now);
+                self.cx.pings.renew(node, now);
+            }
             LinkHint::PortUnreachable(_) | LinkHint::LinkDown => {}
         }
         self.process_loopback(source);

@@ -13,7 +13,7 @@ use super::pings::Pings;
 use super::timers::Timer;
 use crate::NodeId;
 
-/// Time between two pings while the token is overdue. At 20 % loss in each direction, twenty unanswered pings to a host that is up
+/// Time between two pings to a silent host while the token is overdue. At 20 % loss in each direction, twenty unanswered pings to a host that is up
 /// happen once in 10⁸ times.
 const INTERVAL: Duration = Duration::from_millis(5);
 
@@ -29,9 +29,14 @@ impl Context {
         !self.timing.detection.unreachable.is_zero() && (3..=MEMBERS_MAX).contains(&count)
     }
 
-    fn ping(&mut self) {
+    /// Pings the hosts of those `nodes` that haven't just answered.
+    fn ping(&mut self, nodes: &[NodeId]) {
         self.pings.sent = self.now;
-        self.output(Output::Ping);
+        for &node in nodes {
+            if node != self.me && self.pings.is_due(node, self.now) {
+                self.output(Output::Ping(node));
+            }
+        }
     }
 
     /// Begins to learn which hosts of a new ring answer.
@@ -45,7 +50,7 @@ impl Context {
 
     fn trial_ping(&mut self) {
         self.pings.trials -= 1;
-        self.ping();
+        self.ping(&self.installed.members.clone());
     }
 
     /// The token was here: no pings are needed until it is overdue again, `rest` and some time from now.
@@ -66,7 +71,7 @@ impl Context {
         }
     }
 
-    /// Pings all hosts again, until the token returns or `token` has passed. Returns those of `others` that are silent.
+    /// Pings the hosts again, until the token returns or `token` has passed. Returns those of `others` that are silent.
     pub(super) fn ping_again(&mut self, others: &[NodeId]) -> Vec<NodeId> {
         if !self.pings_members(others.len() + 1) {
             return Vec::new();
@@ -76,7 +81,7 @@ impl Context {
             // If a process was killed, its host refuses this datagram.
             self.multicast_hold_cancel();
         }
-        self.ping();
+        self.ping(others);
         if self.now < began + self.timing.token {
             self.start(Timer::Ping, INTERVAL);
         }

@@ -6,6 +6,9 @@ use core::time::Duration;
 
 use crate::{Instant, NodeId};
 
+/// Time after an answer until the host is pinged again. Without it, the pings of sixteen members would fill a processor.
+const PAUSE: Duration = Duration::from_millis(50);
+
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Pings {
@@ -28,6 +31,26 @@ impl Pings {
         self.answers.insert(node, now);
     }
 
+    /// The node's process has answered, so its host is up. A host that never answers pings stays unjudged.
+    pub(super) fn renew(&mut self, node: NodeId, now: Instant) {
+        self.answers.entry(node).and_modify(|at| *at = now);
+    }
+
+    /// Returns since when a host has been pinged in vain, or will be pinged again; `None` if it never answered, or the token circulates.
+    fn asked_since(&self, node: NodeId) -> Option<Instant> {
+        let (answered, began) = (*self.answers.get(&node)?, self.began?);
+        Some(if answered < began {
+            began
+        } else {
+            answered + PAUSE
+        })
+    }
+
+    /// Returns true if a host is to be pinged now.
+    pub(super) fn is_due(&self, node: NodeId, now: Instant) -> bool {
+        self.asked_since(node).is_none_or(|at| at <= now)
+    }
+
     /// Returns the hosts among `others` that have been silent for `period` while another one answered.
     pub(super) fn silent(&self, now: Instant, others: &[NodeId], period: Duration) -> Vec<NodeId> {
         let Some(began) = self.began else {
@@ -38,11 +61,9 @@ impl Pings {
         if !others.iter().any(answered) {
             return Vec::new();
         }
-        let is_silent = |node: &&NodeId| {
-            let last = self.answers.get(node);
-            last.is_some_and(|&at| at.max(began) + period <= now)
-        };
-        others.iter().filter(is_silent).copied().collect()
+        let is_silent =
+            |node: &NodeId| self.asked_since(*node).is_some_and(|at| at + period <= now);
+        others.iter().copied().filter(is_silent).collect()
     }
 }
 
@@ -72,6 +93,17 @@ mod tests {
         pings.answer(NodeId(2), at(1005));
         assert_eq!(pings.silent(at(1099), &OTHERS, PERIOD), []);
         assert_eq!(pings.silent(at(1100), &OTHERS, PERIOD), [NodeId(3)]);
+    }
+
+    #[test]
+    fn host_that_answered_is_pinged_later_and_gets_a_whole_period() {
+        let mut pings = learnt();
+        pings.answer(NodeId(2), at(1001));
+        let due = |ms| OTHERS.map(|node| pings.is_due(node, at(ms)));
+        assert_eq!(due(1005), [false, true, true]);
+        assert_eq!(due(1051), [true, true, true]);
+        assert_eq!(pings.silent(at(1150), &OTHERS, PERIOD), [NodeId(3)]);
+        assert_eq!(pings.silent(at(1151), &OTHERS, PERIOD), OTHERS[..2]);
     }
 
     #[test]
