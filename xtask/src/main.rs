@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
-const TASKS: [(&str, &str); 16] = [
+const TASKS: [(&str, &str); 17] = [
     (
         "databases",
         "cost of faults for a replicated PostgreSQL; --system pacemaker, --agent pgsql",
@@ -59,10 +59,14 @@ const TASKS: [(&str, &str); 16] = [
         "replicas",
         "a replicated map, compared with etcd; --docs updates docs/PERFORMANCE.md",
     ),
+    (
+        "steady",
+        "real rings must not change beside busy processes (busy) or under full load with corosync (mixed)",
+    ),
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 11] = [
+const LONG: [&str; 13] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
@@ -70,6 +74,8 @@ const LONG: [&str; 11] = [
     "xtask/mutants",
     "xtask/fuzz 6",
     "xtask/lab",
+    "xtask/steady busy",
+    "xtask/steady mixed",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
     "python3 xtask/faults --minutes 60",
     "python3 xtask/faults --minutes 60 --transport knet",

@@ -35,6 +35,8 @@ pub(crate) struct Load {
     pub(crate) seconds: u32,
     /// Payload sizes in bytes.
     pub(crate) sizes: Vec<usize>,
+    /// Also measure the latency at half the rate.
+    pub(crate) latency: bool,
 }
 
 /// Sends messages, and prints `size messages seconds median p99` for each size: first as many as are accepted, then half as many to
@@ -81,9 +83,11 @@ async fn embedded(load: &Load, node: &Node) -> Result<(), Failure> {
     node.until(formed).await.map_err(Failure::new)?;
     for &size in &load.sizes {
         let mut sent = send(node, size, load.seconds, None).await?;
-        let rate = float(sent.delivered) / sent.took.as_secs_f64() / 2.0;
-        sent.latencies = send(node, size, load.seconds, Some(rate)).await?.latencies;
-        sent.latencies.sort_unstable();
+        if load.latency {
+            let rate = float(sent.delivered) / sent.took.as_secs_f64() / 2.0;
+            sent.latencies = send(node, size, load.seconds, Some(rate)).await?.latencies;
+            sent.latencies.sort_unstable();
+        }
         print(size, &sent)?;
     }
     Ok(())
@@ -105,8 +109,8 @@ impl Sent {
     }
 }
 
-/// Sends messages and counts those delivered to this process: as many as the node accepts, or `rate` per second. Latencies are only
-/// measured at a given rate.
+/// Sends messages and waits until all are delivered to this process: as many as the node accepts, or `rate` per second. Latencies
+/// are only measured at a given rate.
 async fn send(node: &Node, size: usize, seconds: u32, rate: Option<f64>) -> Result<Sent, Failure> {
     let group = GroupName::new(GROUP.as_bytes()).map_err(Failure::new)?;
     let mut session = node.join(group).await.map_err(Failure::new)?;
@@ -114,47 +118,45 @@ async fn send(node: &Node, size: usize, seconds: u32, rate: Option<f64>) -> Resu
     session.recv().await.map_err(Failure::new)?;
     let (sender, me) = (session.sender().clone(), session.process());
     let payload = Bytes::from(vec![b'.'; size]);
-    let delivered = Cell::new(0_u64);
+    let (accepted, mut delivered) = (Cell::new(0_u64), 0);
     let in_flight = RefCell::new(VecDeque::new());
     let mut latencies = Vec::new();
     let start = time::Instant::now();
     let sending = async {
         let mut ticks = time::interval(TICK);
-        let mut sent = 0.0;
         loop {
             if let Some(rate) = rate {
-                while sent >= start.elapsed().as_secs_f64() * rate {
+                while float(accepted.get()) >= start.elapsed().as_secs_f64() * rate {
                     ticks.tick().await;
                 }
-                sent += 1.0;
                 in_flight.borrow_mut().push_back(time::Instant::now());
             }
             if let Err(error) = sender.send(payload.clone()).await {
                 return Failure::new(error);
             }
+            accepted.update(|count| count + 1);
         }
     };
-    let receiving = async {
-        loop {
-            match session.recv().await {
-                Ok(Event::Message { from, .. }) if from == me => {
-                    delivered.set(delivered.get() + 1);
-                    let at = in_flight.borrow_mut().pop_front();
-                    latencies.extend(at.map(|at: time::Instant| at.elapsed()));
-                }
-                Ok(_) => {}
-                Err(ended) => return Failure::new(ended),
+    // Receives until `count` of our messages are delivered.
+    let mut receive = async |count: u64| {
+        while delivered < count {
+            let event = session.recv().await.map_err(Failure::new)?;
+            if matches!(event, Event::Message { from, .. } if from == me) {
+                delivered += 1;
+                let at = in_flight.borrow_mut().pop_front();
+                latencies.extend(at.map(|at: time::Instant| at.elapsed()));
             }
         }
+        Ok::<_, Failure>(())
     };
-    let over = time::sleep(Duration::from_secs(seconds.into()));
     tokio::select! {
         failure = sending => return Err(failure),
-        failure = receiving => return Err(failure),
-        () = over => {}
+        Err(failure) = receive(u64::MAX) => return Err(failure),
+        () = time::sleep(Duration::from_secs(seconds.into())) => {}
     }
+    receive(accepted.get()).await?;
     Ok(Sent {
-        delivered: delivered.get(),
+        delivered,
         took: start.elapsed(),
         latencies,
     })

@@ -237,7 +237,13 @@ fn output(child: Child, what: &dyn fmt::Display) -> Result<String, Failure> {
 }
 
 /// Loads a host's node, which becomes this process.
-pub(crate) fn load(node: u32, nodes: u32, seconds: u32, sizes: Vec<usize>) -> Outcome {
+pub(crate) fn load(
+    node: u32,
+    nodes: u32,
+    seconds: u32,
+    sizes: Vec<usize>,
+    latency: bool,
+) -> Outcome {
     load::run(&load::Load {
         node: NodeId(node),
         config: CONFIG.into(),
@@ -245,6 +251,7 @@ pub(crate) fn load(node: u32, nodes: u32, seconds: u32, sizes: Vec<usize>) -> Ou
         nodes: nodes as usize,
         seconds,
         sizes,
+        latency,
     })
 }
 

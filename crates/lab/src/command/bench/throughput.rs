@@ -97,6 +97,9 @@ pub(crate) struct Load {
     /// The node to embed
     #[arg(long, default_value = "1")]
     node: u32,
+    /// Only send at the full rate
+    #[arg(long)]
+    no_latency: bool,
     /// Only count plain UDP datagrams, until killed
     #[arg(long)]
     count: bool,
@@ -114,7 +117,13 @@ impl Load {
             println!("{}", plain::send(self.nodes, self.seconds)?);
             return Ok(ExitCode::SUCCESS);
         }
-        throughput::load(self.node, self.nodes, self.seconds, self.sizes)
+        throughput::load(
+            self.node,
+            self.nodes,
+            self.seconds,
+            self.sizes,
+            !self.no_latency,
+        )
     }
 }
 
