@@ -61,7 +61,7 @@ async fn serve(map: Replica<Map>, client: TcpStream) -> std::io::Result<()> {
     Ok(())
 }
 
-#[tokio::main]
+#[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn Error>> {
     let args: Vec<String> = std::env::args().collect();
     let [_, me, peers, store] = &args[..] else {

@@ -23,9 +23,27 @@ impl State for List {
     }
 }
 
+/// All commands, one after another.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct Text(String);
+
+impl State for Text {
+    type Command = String;
+    type Reply = ();
+
+    fn apply(&mut self, more: String) {
+        self.0.push_str(&more);
+    }
+}
+
 async fn start(me: u32, directory: &Path) -> (Node, Replica<List>) {
+    start_at(120, me, directory).await
+}
+
+/// Starts node `me` of three whose loopback addresses follow `base`.
+async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (Node, Replica<S>) {
     let [low, high, ..] = std::process::id().to_le_bytes();
-    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, 120 + id));
+    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
     let node = Node::builder(me)
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
         .token_timeout(Duration::from_secs(1))
@@ -33,7 +51,7 @@ async fn start(me: u32, directory: &Path) -> (Node, Replica<List>) {
         .await
         .unwrap();
     let replica = node
-        .replica("list", List::default())
+        .replica("list", S::default())
         .store(directory.join(me.to_string()))
         .timeout(Duration::from_secs(30));
     let replica = replica.await.unwrap();
@@ -85,6 +103,23 @@ async fn acknowledged_commands_survive_restarts() {
     let mut sorted = read(&second.1).await;
     sorted.sort_unstable();
     assert_eq!(sorted, (0..600).collect::<Vec<_>>());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_returning_node_gets_a_state_longer_than_any_group_message() {
+    let directory = tempfile::tempdir().unwrap();
+    let start = |me| start_at::<Text>(140, me, directory.path());
+    let (first, _second, third) = tokio::join!(start(1), start(2), start(3));
+    third.1.apply("begin".into()).await.unwrap();
+    third.0.leave().await;
+    drop(third);
+    for letter in 'a'..='r' {
+        let text = letter.to_string().repeat(1 << 20);
+        first.1.apply(text).await.unwrap();
+    }
+    let third = start(3).await;
+    let end = third.1.read(|text| (text.0.len(), text.0.ends_with('r')));
+    assert_eq!(end.await, Ok((5 + (18 << 20), true)));
 }
 
 #[tokio::test]

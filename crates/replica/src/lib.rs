@@ -20,6 +20,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod config;
 mod following;
 mod lease;
 mod log;
@@ -31,8 +32,9 @@ mod terms;
 
 use alloc::vec::Vec;
 
+pub use config::Config;
 pub use log::{Log, Record};
-pub use replica::{Config, Damaged, Output, Replica};
+pub use replica::{Damaged, Output, Replica};
 
 /// State that is the same on every replica.
 pub trait State {

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 /// The time between two changes of membership. Later terms are greater, and no two are equal.
@@ -32,13 +33,24 @@ pub(crate) struct Command {
     /// The first command whose reply the process doesn't have yet.
     pub(crate) awaited: u64,
     /// `None` if the command was withdrawn.
-    pub(crate) payload: Option<Vec<u8>>,
+    pub(crate) payload: Option<Bytes>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) term: Term,
     pub(crate) kind: EntryKind,
+}
+
+impl Entry {
+    /// Returns roughly how many bytes of memory the entry takes.
+    pub(crate) fn size(&self) -> usize {
+        let payload = match &self.kind {
+            EntryKind::Command(command) => command.payload.as_ref().map_or(0, Bytes::len),
+            EntryKind::Replicas(_) => 0,
+        };
+        128 + payload
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +65,7 @@ pub(crate) enum EntryKind {
 pub(crate) struct Snapshot {
     pub(crate) last: Position,
     pub(crate) replicas: BTreeSet<u32>,
-    pub(crate) state: Vec<u8>,
+    pub(crate) state: Bytes,
 }
 
 /// The stored part of a replica, from which it resumes after a restart.
@@ -178,7 +190,7 @@ impl Log {
     }
 
     /// Replaces the entries up to `index` by a snapshot of the state.
-    pub(crate) fn compact(&mut self, index: u64, state: Vec<u8>) {
+    pub(crate) fn compact(&mut self, index: u64, state: Bytes) {
         if let Some(entry) = self.entry(index) {
             let last = Position {
                 term: entry.term,
@@ -212,7 +224,6 @@ fn length(entries: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use alloc::vec;
 
     fn entry(number: u64) -> Entry {
         let term = Term { number, nonce: 0 };
@@ -241,12 +252,12 @@ mod tests {
         log.replay(adopt(1, 0, None, &[1, 1, 1]));
         log.replay(adopt(2, 1, None, &[2, 2]));
         assert_eq!(terms(&log), [1, 2, 2]);
-        log.compact(2, vec![7]);
-        assert_eq!((terms(&log), log.last().index), (vec![2], 3));
+        log.compact(2, Bytes::from_static(&[7]));
+        assert_eq!((terms(&log), log.last().index), ([2].into(), 3));
         assert_eq!(log.base.replicas, [1, 2].into());
         // Meant for a member that is behind: here, the snapshot covers the first two.
         log.replay(adopt(3, 0, None, &[1, 2, 2, 3]));
-        assert_eq!((terms(&log), log.last().index), (vec![2, 3], 4));
+        assert_eq!((terms(&log), log.last().index), ([2, 3].into(), 4));
         let all = Record(Change::All(Box::new(log.clone())));
         let read = Record::from_bytes(&all.to_bytes()).unwrap();
         let mut other = Log::default();

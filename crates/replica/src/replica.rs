@@ -6,29 +6,14 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use crate::State;
+use bytes::Bytes;
+
 use crate::following::{Ballot, Following};
 use crate::lease::Leases;
 use crate::log::{Change, Command, Entry, EntryKind, Log, Record, Term};
 use crate::message::{Hello, Message};
 use crate::sessions::Sessions;
-
-/// Settings of a replica.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
-    /// This node.
-    pub me: u32,
-    /// The nodes of which a majority must store a command, at the first start: the same on all members. After that, the log decides:
-    /// see [`Replica::change_replica`].
-    pub replicas: BTreeSet<u32>,
-    /// A random number, unique to this process.
-    pub seed: u64,
-    /// Number of entries after which a snapshot of the state replaces them in the log.
-    pub snapshot_interval: usize,
-    /// How long a replica may answer reads from its own copy after a majority has confirmed the term. After the loss of such a replica,
-    /// the others pause for this long. The same on all members.
-    pub lease: Duration,
-}
+use crate::{Config, State};
 
 /// Something that the caller must do, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +82,8 @@ pub struct Replica<S> {
     pub(crate) log: Log,
     /// The commit index. Committed entries are applied at once.
     pub(crate) applied: u64,
+    /// Size of the applied entries that the snapshot doesn't cover, in bytes.
+    applied_bytes: usize,
     /// The latest replicas, the index of the entry that names them, and the last ones reported to the caller.
     pub(crate) replicas: BTreeSet<u32>,
     pub(crate) replicas_index: u64,
@@ -114,7 +101,7 @@ pub struct Replica<S> {
     /// Number of the last command of this process.
     pub(crate) last_command: u64,
     /// Uncommitted commands of this process. `None` if withdrawn.
-    pub(crate) pending: BTreeMap<u64, Option<Vec<u8>>>,
+    pub(crate) pending: BTreeMap<u64, Option<Bytes>>,
     /// Number of the last command that was sent.
     pub(crate) sent: u64,
     /// Commands for the next message, and the total length of their payloads.
@@ -151,6 +138,7 @@ impl<S: State> Replica<S> {
             sessions: Sessions::default(),
             log,
             applied: 0,
+            applied_bytes: 0,
             replicas,
             replicas_index: 0,
             reported_replicas: BTreeSet::new(),
@@ -201,7 +189,7 @@ impl<S: State> Replica<S> {
     /// membership, but applied only once.
     pub fn command(&mut self, payload: Vec<u8>) -> u64 {
         self.last_command += 1;
-        self.pending.insert(self.last_command, Some(payload));
+        self.pending.insert(self.last_command, Some(payload.into()));
         if matches!(self.phase, Phase::Following(_)) {
             self.send_command(self.last_command);
         }
@@ -385,24 +373,24 @@ impl<S: State> Replica<S> {
 
     /// Applies the entries up to this index, and takes a snapshot when due.
     fn apply(&mut self, index: u64) {
-        let before = self.applied;
         while self.applied < index {
             let Some(entry) = self.log.entry(self.applied + 1) else {
                 break;
             };
             self.applied += 1;
+            self.applied_bytes += entry.size();
             if let EntryKind::Command(command) = &entry.kind {
                 self.sessions.apply(command, &mut self.state);
             }
         }
         self.answer();
-        let covered = self.applied - self.log.base.last.index;
-        if self.applied > before && covered > self.config.snapshot_interval as u64 {
-            let state = postcard::to_allocvec(&(&self.sessions, self.state.save()));
-            self.log.compact(
-                self.applied,
-                state.expect("serialization to a vector never fails"),
-            );
+        // Waiting until the entries outweigh the last snapshot keeps the cost per command constant, however large the state is.
+        if self.applied_bytes > self.config.log_bytes.max(self.log.base.state.len()) {
+            let state = postcard::to_allocvec(&(&self.sessions, Bytes::from(self.state.save())));
+            let mut state = state.expect("serialization to a vector never fails");
+            state.shrink_to_fit();
+            self.log.compact(self.applied, state.into());
+            self.applied_bytes = 0;
             self.save(Change::All(Box::new(self.log.clone())));
         }
     }
@@ -422,13 +410,14 @@ impl<S: State> Replica<S> {
 
     /// Loads the state from the log's snapshot.
     pub(crate) fn load(&mut self) -> Result<(), Damaged> {
-        let read = postcard::from_bytes::<(Sessions, Vec<u8>)>(&self.log.base.state);
+        let read = postcard::from_bytes::<(Sessions, &[u8])>(&self.log.base.state);
         let (sessions, state) = read.map_err(|_| Damaged)?;
-        if !self.state.load(&state) {
+        if !self.state.load(state) {
             return Err(Damaged);
         }
         self.sessions = sessions;
         self.applied = self.log.base.last.index;
+        self.applied_bytes = 0;
         self.answer();
         Ok(())
     }
@@ -444,7 +433,7 @@ impl<S: State> Replica<S> {
                 payload: payload.clone(),
             };
             self.sent = self.sent.max(number);
-            self.bytes += payload.as_ref().map_or(0, Vec::len);
+            self.bytes += payload.as_ref().map_or(0, Bytes::len);
             self.commands.push(command);
             if self.bytes > MESSAGE_BYTES {
                 self.send_commands();

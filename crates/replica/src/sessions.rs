@@ -36,7 +36,11 @@ impl Sessions {
             return;
         }
         session.last = command.number;
-        session.answers = session.answers.split_off(&command.awaited);
+        while let Some(oldest) = session.answers.first_entry()
+            && *oldest.key() < command.awaited
+        {
+            oldest.remove();
+        }
         if let Some(payload) = &command.payload {
             let answer = state.apply(payload);
             session.answers.insert(command.number, answer);
@@ -90,7 +94,7 @@ mod tests {
                 incarnation,
                 number,
                 awaited,
-                payload: Some(vec![1]),
+                payload: Some(vec![1].into()),
             };
             sessions.apply(&command, &mut sum);
             (sum, sessions.0[&node].answers.len())

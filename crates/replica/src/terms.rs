@@ -115,6 +115,8 @@ impl<S: State> Replica<S> {
         if lacks || proposal.base.is_none() && proposal.from > self.log.last().index {
             return self.start_round(now, self.round + 1);
         }
+        // A proposal with a large snapshot may have used up the round's time.
+        self.retry_at = now + ROUND_TIMEOUT;
         self.save(Change::Promise(proposal.term));
         self.phase = Phase::Voting(Box::new(Ballot::new(proposal)));
     }

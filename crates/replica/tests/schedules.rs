@@ -131,13 +131,10 @@ impl World {
 
     fn start(&mut self, at: usize) {
         let now = self.clock(at);
-        let config = Config {
-            me: u32::try_from(at).unwrap(),
-            replicas: (0..u32::try_from(self.hosts.len()).unwrap()).collect(),
-            seed: self.random,
-            snapshot_interval: 5 + self.random(40),
-            lease: self.lease,
-        };
+        let all = 0..u32::try_from(self.hosts.len()).unwrap();
+        let config = Config::new(u32::try_from(at).unwrap(), all, self.random)
+            .with_log_bytes(128 * (5 + self.random(40)))
+            .with_lease(self.lease);
         let host = &mut self.hosts[at];
         let mut log = Log::default();
         for record in &host.disk {

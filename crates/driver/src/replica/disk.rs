@@ -3,9 +3,12 @@
 //! ```text
 //!  0  "rwreplic"   8  length (8)   16  XXH3 of the records (8)   24  records
 //! ```
+//!
+//! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't wait for the file system's journal.
 
 use std::fs::File;
-use std::io::{self, Seek, SeekFrom, Write};
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use ringwright_replica::{Log, Record};
@@ -17,6 +20,9 @@ use crate::private_files;
 const MAGIC: &[u8; 8] = b"rwreplic";
 const HEADER_LEN: usize = 24;
 
+/// Zeros that are appended whenever the file has to grow.
+static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
+
 /// The file of a replica's log.
 #[derive(Debug)]
 pub(super) struct Disk {
@@ -25,6 +31,8 @@ pub(super) struct Disk {
     file: File,
     /// Length of the complete batches, in bytes.
     len: u64,
+    /// Length of the file; `None` if the remains of a failed write may follow the batches.
+    end: Option<u64>,
 }
 
 /// Returns the records of the first batch and its length; `None` if it is incomplete or damaged.
@@ -41,10 +49,14 @@ fn batch(bytes: &[u8]) -> Option<(Vec<Record>, usize)> {
 }
 
 fn encode(records: &[Record]) -> Vec<u8> {
-    let content = postcard::to_allocvec(records).expect("serialization to a vector never fails");
+    let encoded = postcard::to_extend(records, vec![0; HEADER_LEN]);
+    let mut batch = encoded.expect("serialization to a vector never fails");
+    let (head, content) = batch.split_at_mut(HEADER_LEN);
     let len = content.len() as u64;
-    let head = [*MAGIC, len.to_le_bytes(), xxh3_64(&content).to_le_bytes()];
-    [&head.concat()[..], &content].concat()
+    head.copy_from_slice(
+        [*MAGIC, len.to_le_bytes(), xxh3_64(content).to_le_bytes()].as_flattened(),
+    );
+    batch
 }
 
 /// Reads a log. Returns it with the length of its complete batches; `None` if it is damaged. An incomplete batch at the end isn't
@@ -91,6 +103,7 @@ impl Disk {
             directory: directory.to_owned(),
             path,
             len: len as u64,
+            end: None,
         };
         Ok((disk, log))
     }
@@ -99,17 +112,27 @@ impl Disk {
     pub(super) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         let whole = records.iter().rposition(Record::is_whole_log);
         let bytes = encode(&records[whole.unwrap_or(0)..]);
+        let known_end = self.end.take();
+        let len = bytes.len() as u64;
         if whole.is_some() {
             self.file = private_files::replace(&self.directory, &self.path, &bytes)?;
-            self.len = 0;
-        } else {
-            // Remove the remains of a failed attempt.
-            self.file.set_len(self.len)?;
-            self.file.seek(SeekFrom::Start(self.len))?;
-            self.file.write_all(&bytes)?;
-            self.file.sync_data()?;
+            (self.len, self.end) = (len, Some(len));
+            return Ok(());
         }
-        self.len += bytes.len() as u64;
+        if known_end.is_none() {
+            self.file.set_len(self.len)?;
+        }
+        let mut end = known_end.unwrap_or(self.len);
+        self.file.write_all_at(&bytes, self.len)?;
+        if self.len + len > end {
+            end = self.len + len;
+            // A disk that is nearly full still takes records.
+            if self.file.write_all_at(&ZEROS, end).is_ok() {
+                end += ZEROS.len() as u64;
+            }
+        }
+        self.file.sync_data()?;
+        (self.len, self.end) = (self.len + len, Some(end));
         Ok(())
     }
 }
@@ -139,13 +162,7 @@ mod tests {
 
     /// Runs a single replica and returns its records.
     fn records(commands: u8) -> Vec<Record> {
-        let config = Config {
-            me: 1,
-            replicas: [1].into(),
-            seed: 1,
-            snapshot_interval: 1000,
-            lease: Duration::ZERO,
-        };
+        let config = Config::new(1, [1], 1).with_lease(Duration::ZERO);
         let mut replica = Replica::new(config, Log::default(), Nothing, Duration::ZERO).unwrap();
         replica.on_members(Duration::ZERO, &[1].into());
         for number in 0..commands {
@@ -198,6 +215,25 @@ mod tests {
             changed[at] ^= 4;
             assert_eq!(read(&changed), None, "byte {at}");
         }
+    }
+
+    #[test]
+    fn the_file_grows_in_steps_and_forgets_a_torn_batch() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, records) = (directory.path().join("replica-a.log"), records(9));
+        let torn = encode(&records);
+        std::fs::write(&path, &torn[..torn.len() - 1]).unwrap();
+        let (mut disk, _) = Disk::open(directory.path(), "a").unwrap();
+        let mut sizes = Vec::new();
+        for record in records.chunks(1) {
+            disk.write(record).unwrap();
+            sizes.push(std::fs::metadata(&path).unwrap().len());
+        }
+        assert!(sizes.iter().all(|size| *size == sizes[0]), "{sizes:?}");
+        let content = std::fs::read(&path).unwrap();
+        let (log, len) = read(&content).unwrap();
+        assert_eq!(log, replayed(&records));
+        assert!(content[len..].iter().all(|byte| *byte == 0));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod disk;
 mod error;
+mod parts;
 mod task;
 
 use std::collections::BTreeSet;

@@ -5,8 +5,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright_node::group::{self, Part, PartialKind};
-use ringwright_node::{Event, GroupName, PAYLOAD_MAX};
+use ringwright_node::{Event, GroupName, group};
 use ringwright_replica::{Config, Log, Output, Record};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -15,19 +14,14 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{error, info, warn};
 
 use super::disk::Disk;
+use super::parts::{Incoming, Outgoing};
 use super::{ApplyError, OpenError, Replication, State};
-use crate::{GroupSender, GroupSession, Node, NodeEvent, Reader, Refused};
+use crate::{GroupSession, Node, NodeEvent, Reader, Refused};
 
 /// Process id of replicas, which limits a node to one replica of each name.
 const PID: u32 = 0x7270;
-/// Number of entries after which a snapshot of the state replaces them in the log.
-const SNAPSHOT_INTERVAL: usize = 10_000;
 /// Time between attempts to store after an error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a replica may answer reads alone after asking the others. The loss of a node takes about as long to detect.
-const LEASE: Duration = Duration::from_millis(100);
-/// Length of the parts of a message that is too long for one payload.
-const PART: usize = PAYLOAD_MAX / 2;
 
 /// Identifies a caller's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,7 +94,8 @@ struct Task<S: State> {
     session: GroupSession,
     feed: Reader<NodeEvent>,
     replica: ringwright_replica::Replica<Typed<S>>,
-    outgoing: mpsc::UnboundedSender<Vec<u8>>,
+    outgoing: Outgoing,
+    incoming: Incoming,
     members: BTreeSet<u32>,
     /// The origin of the replica's times.
     started: Instant,
@@ -161,13 +156,7 @@ pub(super) async fn start<S: State>(
         });
         listed.await.map_err(OpenError::Refused)?
     };
-    let config = Config {
-        me: node.me().0,
-        replicas,
-        seed: seed(),
-        snapshot_interval: SNAPSHOT_INTERVAL,
-        lease: LEASE,
-    };
+    let config = Config::new(node.me().0, replicas, seed());
     let started = Instant::now();
     let typed = Typed {
         state,
@@ -176,7 +165,8 @@ pub(super) async fn start<S: State>(
     let replica = ringwright_replica::Replica::new(config, log, typed, Duration::ZERO);
     let replica = replica.map_err(OpenError::State)?;
     let mut task = Task {
-        outgoing: sender(session.sender().clone()),
+        outgoing: Outgoing::new(session.sender().clone()),
+        incoming: Incoming::default(),
         node,
         group,
         session,
@@ -212,50 +202,12 @@ fn seed() -> u64 {
     xxhash_rust::xxh3::xxh3_64(&mixed.to_le_bytes())
 }
 
-/// Sends messages one after another, without blocking the replica's task.
-fn sender(session: GroupSender) -> mpsc::UnboundedSender<Vec<u8>> {
-    let (outgoing, mut messages) = mpsc::unbounded_channel::<Vec<u8>>();
-    tokio::spawn(async move {
-        while let Some(message) = messages.recv().await {
-            let sent = if message.len() <= PAYLOAD_MAX {
-                session.send(message).await
-            } else {
-                send_parts(&session, &message).await
-            };
-            if sent.is_err() {
-                // The session has ended, which its task notices.
-                return;
-            }
-        }
-    });
-    outgoing
-}
-
-async fn send_parts(session: &GroupSender, message: &[u8]) -> Result<(), crate::SendError> {
-    let total = u32::try_from(message.len()).unwrap_or(u32::MAX);
-    let count = message.len().div_ceil(PART);
-    for (index, part) in message.chunks(PART).enumerate() {
-        let kind = match index {
-            0 => PartialKind::First,
-            _ if index + 1 == count => PartialKind::Last,
-            _ => PartialKind::Continued,
-        };
-        let payload = part.to_vec().into();
-        session
-            .send_part(Part {
-                total,
-                kind,
-                payload,
-            })
-            .await?;
-    }
-    Ok(())
-}
-
 impl<S: State> Task<S> {
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<ReplicaRequest<S>>) {
         loop {
             let deadline = self.replica.poll_timeout().map(|at| self.started + at);
+            // A large snapshot takes its time: don't begin another round before it has arrived.
+            let deadline = deadline.filter(|_| !self.incoming.is_receiving());
             let deadline = deadline.into_iter().chain(self.retry_at).min();
             tokio::select! {
                 event = self.feed.recv() => match event {
@@ -308,16 +260,21 @@ impl<S: State> Task<S> {
     fn on_event(&mut self, event: NodeEvent) {
         let now = self.now();
         match event {
-            NodeEvent::Node(Event::Transitional(_)) => self.replica.on_break(),
+            NodeEvent::Node(Event::Transitional(_)) => self.on_break(),
             NodeEvent::Node(Event::Synchronised(_)) => self.replica.on_members(now, &self.members),
             NodeEvent::Group(group::Event::Message {
                 group,
                 from,
                 payload,
-            }) if group == self.group => self.replica.on_message(now, from.node.0, &payload),
+            }) if group == self.group => {
+                if let Some(message) = self.incoming.push(from.node.0, payload) {
+                    self.replica.on_message(now, from.node.0, &message);
+                }
+            }
             NodeEvent::Group(group::Event::Membership { group, members, .. })
                 if group == self.group =>
             {
+                self.on_break();
                 self.members = members.iter().map(|process| process.node.0).collect();
                 self.replica.on_members(now, &self.members);
             }
@@ -325,17 +282,23 @@ impl<S: State> Task<S> {
         }
     }
 
+    fn on_break(&mut self) {
+        self.replica.on_break();
+        self.incoming = Incoming::default();
+        self.outgoing.cancel_long();
+    }
+
     /// Rejoins the group after missing events because this task was too slow.
     async fn rejoin(&mut self) -> bool {
         warn!("{}: too slow for the ring: rejoining the group", self.group);
-        self.replica.on_break();
+        self.on_break();
         self.members.clear();
         loop {
             self.feed = self.node.feed();
             let joined = self.node.join_as(PID, self.group.clone()).await;
             match joined {
                 Ok(session) => {
-                    self.outgoing = sender(session.sender().clone());
+                    self.outgoing = Outgoing::new(session.sender().clone());
                     self.session = session;
                     self.session.detach();
                     return true;
@@ -402,8 +365,7 @@ impl<S: State> Task<S> {
     fn handle_outputs(&mut self) {
         while let Some(output) = self.replica.poll_output() {
             match output {
-                // If the session has ended, the feed reports the reason.
-                Output::Send(message) => drop(self.outgoing.send(message)),
+                Output::Send(message) => self.outgoing.send(message),
                 Output::Save { id, .. } if self.in_memory => self.replica.on_saved(id),
                 Output::Save { id, record } => {
                     self.records.push(record);
