@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use ringwright_node::group::{Event, Part, Process};
 use ringwright_node::{GroupName, PAYLOAD_MAX};
-use tokio::sync::mpsc;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use tokio::task::coop::consume_budget;
 
 use crate::Node;
 use crate::request::{LONG, Payload, SessionRequest};
@@ -70,6 +71,19 @@ impl GroupSender {
         if let Some(ended) = self.shared.ended.get() {
             return Err(SendError::Ended(ended.clone()));
         }
+        // Lets other tasks run now and then, as waiting for the channel would.
+        consume_budget().await;
+        if payload.len() <= LONG
+            && let Ok(room) = self.node.outbox.requests.try_reserve()
+        {
+            room.send(self.multicast(payload, None));
+            return Ok(());
+        }
+        // Boxed, so that the future of the usual case is small.
+        Box::pin(self.wait_and_send(payload)).await
+    }
+
+    async fn wait_and_send(&self, payload: Payload) -> Result<(), SendError> {
         let permit = if payload.len() > LONG {
             let long = Arc::clone(&self.node.outbox.long);
             // The semaphore is never closed.
@@ -77,12 +91,16 @@ impl GroupSender {
         } else {
             None
         };
-        let request = SessionRequest::Multicast {
+        let request = self.multicast(payload, permit);
+        self.request(request).await.map_err(SendError::Ended)
+    }
+
+    fn multicast(&self, payload: Payload, permit: Option<OwnedSemaphorePermit>) -> SessionRequest {
+        SessionRequest::Multicast {
             member: self.member.clone(),
             payload,
             permit,
-        };
-        self.request(request).await.map_err(SendError::Ended)
+        }
     }
 
     async fn request(&self, request: SessionRequest) -> Result<(), SessionEnded> {

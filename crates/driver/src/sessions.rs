@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::iter::repeat_n;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -119,6 +120,7 @@ impl Mailbox {
 
 #[derive(Debug)]
 struct Session {
+    pid: u32,
     mailbox: Mailbox,
     /// True once the session's own join was delivered: it receives events from then on.
     joined: bool,
@@ -144,7 +146,9 @@ impl Session {
         if self.next.events.is_empty() {
             return;
         }
-        let next = std::mem::take(&mut self.next);
+        // The next delivery is probably as long as this one.
+        let events = Vec::with_capacity(self.next.events.len());
+        let next = std::mem::replace(&mut self.next, Delivery { events, bytes: 0 });
         let Shared { events, bytes, .. } = &*self.mailbox.shared;
         events.fetch_add(next.events.len(), Ordering::Relaxed);
         bytes.fetch_add(next.bytes, Ordering::Relaxed);
@@ -169,7 +173,7 @@ fn event_names(event: &Event, own: Process) -> (bool, bool) {
 #[derive(Debug)]
 pub(crate) struct Sessions {
     me: NodeId,
-    by_member: BTreeMap<Member, Session>,
+    by_group: BTreeMap<GroupName, Vec<Session>>,
     /// True if a session has unsent events.
     unflushed: bool,
 }
@@ -178,49 +182,64 @@ impl Sessions {
     pub(crate) fn new(me: NodeId) -> Self {
         Self {
             me,
-            by_member: BTreeMap::new(),
+            by_group: BTreeMap::new(),
             unflushed: false,
         }
     }
 
     /// Adds a session whose join the node has accepted.
     pub(crate) fn insert(&mut self, member: Member, mailbox: Mailbox) {
+        self.take(&member, |_| true);
         let session = Session {
+            pid: member.pid,
             mailbox,
             joined: false,
             next: Delivery::default(),
         };
-        self.by_member.insert(member, session);
+        self.by_group.entry(member.group).or_default().push(session);
+    }
+
+    /// Removes the session of a member if `is_meant` holds for it.
+    fn take(&mut self, member: &Member, is_meant: impl Fn(&Session) -> bool) -> Option<Session> {
+        let sessions = self.by_group.get_mut(&member.group)?;
+        let index = sessions
+            .iter()
+            .position(|it| it.pid == member.pid && is_meant(it))?;
+        let session = sessions.remove(index);
+        if sessions.is_empty() {
+            self.by_group.remove(&member.group);
+        }
+        Some(session)
     }
 
     /// Adds an event to the next delivery of the sessions in its group; removes and returns those that are too slow.
-    pub(crate) fn deliver(&mut self, event: &Event) -> Vec<Member> {
-        let (Event::Message { group, .. } | Event::Membership { group, .. }) = event;
-        let first = Member {
-            group: group.clone(),
-            pid: 0,
-        };
-        let last = Member {
-            group: group.clone(),
-            pid: u32::MAX,
-        };
+    pub(crate) fn deliver(&mut self, event: Event) -> Vec<Member> {
+        let (Event::Message { group, .. } | Event::Membership { group, .. }) = &event;
+        let group = group.clone();
         let mut unread = Vec::new();
         let mut left = Vec::new();
-        for (member, session) in self.by_member.range_mut(first..=last) {
-            let own = Process {
-                node: self.me,
-                pid: member.pid,
-            };
-            session.joined |= event_names(event, own).0;
+        let sessions = self
+            .by_group
+            .get_mut(&group)
+            .map_or(&mut [][..], Vec::as_mut_slice);
+        let events = repeat_n(event, sessions.len());
+        for (session, event) in sessions.iter_mut().zip(events) {
+            let (node, pid) = (self.me, session.pid);
+            let (joins, leaves) = event_names(&event, Process { node, pid });
+            session.joined |= joins;
             // A session dropped by its owner has already sent a notification.
             if !session.joined || session.mailbox.is_closed() {
                 continue;
             }
             self.unflushed = true;
-            if !session.push(event.clone()) {
-                unread.push(member.clone());
-            } else if event_names(event, own).1 {
-                left.push(member.clone());
+            let member = || Member {
+                group: group.clone(),
+                pid,
+            };
+            if !session.push(event) {
+                unread.push(member());
+            } else if leaves {
+                left.push(member());
             }
         }
         for member in &left {
@@ -237,7 +256,7 @@ impl Sessions {
     }
 
     fn end(&mut self, member: &Member, why: SessionEnded) {
-        if let Some(mut session) = self.by_member.remove(member) {
+        if let Some(mut session) = self.take(member, |_| true) {
             session.flush();
             session.mailbox.end(why);
         }
@@ -246,18 +265,16 @@ impl Sessions {
     /// Sends queued events to the sessions in batches, since sending on a channel costs more than a small message.
     pub(crate) fn flush(&mut self) {
         if std::mem::take(&mut self.unflushed) {
-            self.by_member.values_mut().for_each(Session::flush);
+            self.by_group
+                .values_mut()
+                .flatten()
+                .for_each(Session::flush);
         }
     }
 
     /// Removes a session dropped by its owner; returns true if it was there.
     pub(crate) fn remove(&mut self, dropped: &Dropped) -> bool {
-        let session = self.by_member.get(&dropped.member);
-        let same =
-            session.is_some_and(|session| Arc::ptr_eq(&session.mailbox.shared, &dropped.shared));
-        if same {
-            self.by_member.remove(&dropped.member);
-        }
-        same
+        let is_same = |session: &Session| Arc::ptr_eq(&session.mailbox.shared, &dropped.shared);
+        self.take(&dropped.member, is_same).is_some()
     }
 }

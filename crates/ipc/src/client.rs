@@ -296,7 +296,8 @@ impl Events {
 /// Sends exactly one byte for each event, as clients expect.
 fn wake(socket: &UnixStream, unsignalled: &mut usize) -> io::Result<()> {
     while *unsignalled > 0 {
-        match socket.try_write(&[0; BATCH][..BATCH.min(*unsignalled)]) {
+        let bytes = [0; 1024];
+        match socket.try_write(&bytes[..bytes.len().min(*unsignalled)]) {
             Ok(sent) => *unsignalled -= sent,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
             Err(error) => return Err(error),

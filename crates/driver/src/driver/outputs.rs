@@ -30,7 +30,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 journal.output(&output);
             }
             // Consecutive datagrams are sent together.
-            if !matches!(output, Output::Transmit { .. }) {
+            if !matches!(output, Output::Transmit { .. }) && !self.outgoing.is_empty() {
                 self.send_queued().await;
             }
             match output {
@@ -38,10 +38,10 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
                 Output::Group(event) => {
                     self.feed.send_group(&event);
-                    for member in self.sessions.deliver(&event) {
+                    weight += 1 + payload_len(&event) / 4096;
+                    for member in self.sessions.deliver(event) {
                         self.on_request(SessionRequest::Leave { member, died: true });
                     }
-                    weight += 1 + payload_len(&event) / 4096;
                     if weight >= CONSECUTIVE_DELIVERIES_MAX {
                         weight = 0;
                         self.sessions.flush();

@@ -18,8 +18,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             return;
         }
         self.announce_rekey();
+        let now = self.clock.now();
         while let Some(request) = self.held.pop_front() {
-            if let Some(refused) = self.try_request(request) {
+            if let Some(refused) = self.try_request(now, request) {
                 self.held.push_front(refused);
                 return;
             }
@@ -41,8 +42,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             return 0;
         };
         let mut taken = std::mem::take(&mut self.taken);
+        let now = self.clock.now();
         for request in taken.drain(..) {
-            self.on_request(request);
+            self.on_request_at(now, request);
         }
         self.taken = taken;
         count
@@ -164,16 +166,20 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     }
 
     pub(super) fn on_request(&mut self, request: SessionRequest) {
+        self.on_request_at(self.clock.now(), request);
+    }
+
+    fn on_request_at(&mut self, now: Instant, request: SessionRequest) {
         // Keep the order: don't overtake held requests.
         if !self.held.is_empty() {
             self.held.push_back(request);
-        } else if let Some(refused) = self.try_request(request) {
+        } else if let Some(refused) = self.try_request(now, request) {
             self.held.push_back(refused);
         }
     }
 
     /// Passes a request to the node; returns it if the node has no room.
-    fn try_request(&mut self, request: SessionRequest) -> Option<SessionRequest> {
+    fn try_request(&mut self, now: Instant, request: SessionRequest) -> Option<SessionRequest> {
         match request {
             SessionRequest::Join {
                 member,
@@ -184,7 +190,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     return None;
                 }
                 let Member { group, pid } = member.clone();
-                match self.command(Input::JoinGroup { pid, group }) {
+                match self.command_at(now, Input::JoinGroup { pid, group }) {
                     Err(Rejected::QueueFull { .. }) => {
                         return Some(SessionRequest::Join {
                             member,
@@ -204,7 +210,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             SessionRequest::Leave { member, died } => {
                 let Member { group, pid } = member.clone();
                 if let Err(Rejected::QueueFull { .. }) =
-                    self.command(Input::LeaveGroup { pid, group, died })
+                    self.command_at(now, Input::LeaveGroup { pid, group, died })
                 {
                     return Some(SessionRequest::Leave { member, died });
                 }
@@ -223,7 +229,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     },
                     Payload::Part(part) => Input::MulticastPart { pid, group, part },
                 };
-                match self.command(input) {
+                match self.command_at(now, input) {
                     Err(Rejected::QueueFull { .. }) => {
                         return Some(SessionRequest::Multicast {
                             member,
@@ -240,6 +246,10 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     }
 
     fn command(&mut self, input: Input) -> Result<(), Rejected> {
-        self.feed(input).unwrap_or(Ok(()))
+        self.command_at(self.clock.now(), input)
+    }
+
+    fn command_at(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
+        self.feed_at(now, input).unwrap_or(Ok(()))
     }
 }

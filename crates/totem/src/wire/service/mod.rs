@@ -110,7 +110,7 @@ impl Message {
     /// Decodes a complete message including the group prefix. Data and unknown bodies share its memory.
     pub fn decode(message: &Bytes) -> Result<Self, Malformed> {
         if let Some(body) = service_body(message) {
-            return Self::decode_service(message.slice_ref(body));
+            return Self::decode_service(message, body);
         }
         let mut r = Reader::new(message);
         let groups = decode_groups(message, &mut r)?;
@@ -127,26 +127,27 @@ impl Message {
         }
     }
 
-    fn decode_service(body: Bytes) -> Result<Self, Malformed> {
-        let mut r = Reader::new(&body);
+    /// Decodes `body`, which lies in `message`.
+    fn decode_service(message: &Bytes, body: &[u8]) -> Result<Self, Malformed> {
+        let mut r = Reader::new(body);
         let id = decode_header(&mut r)?;
         let (service, function) = (id >> 16, id & 0xffff);
         let known = match service {
-            CMAP => cmap::Message::decode(function, &mut r, &body)?.map(Self::Cmap),
+            CMAP => cmap::Message::decode(function, &mut r, message)?.map(Self::Cmap),
             CFG => cfg::Message::decode(function, &mut r)?.map(Self::Cfg),
-            CPG => cpg::Message::decode(function, &mut r, &body)?.map(Self::Cpg),
+            CPG => cpg::Message::decode(function, &mut r, message)?.map(Self::Cpg),
             VOTEQUORUM => votequorum::Message::decode(function, &mut r)?.map(Self::Votequorum),
             _ => None,
         };
-        let Some(message) = known else {
+        let Some(known) = known else {
             return Ok(Self::Unknown {
                 service,
                 function,
-                body,
+                body: message.slice_ref(body),
             });
         };
         r.end()?;
-        Ok(message)
+        Ok(known)
     }
 
     /// Encodes the message for [`Message::decode`], with padding and unused tails set to zero.

@@ -1,6 +1,8 @@
 //! Short names in fixed-size fields.
 
+use core::cmp::Ordering;
 use core::fmt;
+use core::hash::{Hash, Hasher};
 
 use bytes::Bytes;
 
@@ -9,13 +11,37 @@ use crate::wire::{Malformed, Reader, Writer};
 /// The name of a group, key or quorum device: up to `MAX` bytes, usually but not necessarily UTF-8.
 ///
 /// Compared and ordered by bytes. Printed lossily.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
+#[derive(Clone)]
 #[cfg_attr(
     feature = "snapshot",
     derive(serde::Serialize, serde::Deserialize),
-    serde(try_from = "Bytes")
+    serde(try_from = "Bytes", into = "Bytes")
 )]
-pub struct Text<const MAX: usize>(Bytes);
+pub struct Text<const MAX: usize>(Storage);
+
+/// Maximum length of a name that is stored inline.
+const INLINE_MAX: usize = 23;
+
+/// Each message clones its group's name several times. That costs no atomic operation for a short one.
+#[derive(Clone)]
+enum Storage {
+    Inline { len: u8, bytes: [u8; INLINE_MAX] },
+    Shared(Bytes),
+}
+
+impl Storage {
+    /// Stores `name` inline if it fits, and otherwise as `shared` returns it.
+    fn new(name: &[u8], shared: impl FnOnce(&[u8]) -> Bytes) -> Self {
+        let mut bytes = [0; INLINE_MAX];
+        match (bytes.get_mut(..name.len()), u8::try_from(name.len())) {
+            (Some(room), Ok(len)) => {
+                room.copy_from_slice(name);
+                Self::Inline { len, bytes }
+            }
+            _ => Self::Shared(shared(name)),
+        }
+    }
+}
 
 /// Error for a name that does not fit its field on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,18 +64,24 @@ impl<const MAX: usize> Text<MAX> {
                 max: MAX,
             });
         }
-        Ok(Self(Bytes::copy_from_slice(bytes)))
+        Ok(Self(Storage::new(bytes, Bytes::copy_from_slice)))
     }
 
     /// Returns the bytes without terminator or padding.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0
+        match &self.0 {
+            Storage::Inline { len, bytes } => bytes.get(..usize::from(*len)).unwrap_or_default(),
+            Storage::Shared(bytes) => bytes,
+        }
     }
 
     /// Reads a field of `MAX` bytes and returns the first `len`; the rest is ignored.
     pub(super) fn decode(len: usize, r: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Ok(Self(Bytes::copy_from_slice(Self::take(len, r)?)))
+        Ok(Self(Storage::new(
+            Self::take(len, r)?,
+            Bytes::copy_from_slice,
+        )))
     }
 
     /// Like [`Text::decode`], but shares the memory of `body`, on which the reader operates.
@@ -58,7 +90,8 @@ impl<const MAX: usize> Text<MAX> {
         r: &mut Reader<'_>,
         body: &Bytes,
     ) -> Result<Self, Malformed> {
-        Ok(Self(body.slice_ref(Self::take(len, r)?)))
+        let name = Self::take(len, r)?;
+        Ok(Self(Storage::new(name, |name| body.slice_ref(name))))
     }
 
     fn take<'a>(len: usize, r: &mut Reader<'a>) -> Result<&'a [u8], Malformed> {
@@ -71,7 +104,47 @@ impl<const MAX: usize> Text<MAX> {
 
     /// Writes `MAX` bytes, padded with zeros.
     pub(super) fn encode(&self, w: &mut Writer) {
-        w.bytes(&self.0).zeros(MAX.saturating_sub(self.0.len()));
+        let name = self.as_bytes();
+        w.bytes(name).zeros(MAX.saturating_sub(name.len()));
+    }
+}
+
+impl<const MAX: usize> Default for Text<MAX> {
+    fn default() -> Self {
+        Self(Storage::Shared(Bytes::new()))
+    }
+}
+
+impl<const MAX: usize> PartialEq for Text<MAX> {
+    fn eq(&self, other: &Self) -> bool {
+        self.as_bytes() == other.as_bytes()
+    }
+}
+
+impl<const MAX: usize> Eq for Text<MAX> {}
+
+impl<const MAX: usize> PartialOrd for Text<MAX> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl<const MAX: usize> Ord for Text<MAX> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.as_bytes().cmp(other.as_bytes())
+    }
+}
+
+impl<const MAX: usize> Hash for Text<MAX> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.as_bytes().hash(state);
+    }
+}
+
+#[cfg(feature = "snapshot")]
+impl<const MAX: usize> From<Text<MAX>> for Bytes {
+    fn from(text: Text<MAX>) -> Self {
+        Self::copy_from_slice(text.as_bytes())
     }
 }
 
@@ -102,7 +175,7 @@ impl<const MAX: usize> TryFrom<&str> for Text<MAX> {
 
 impl<const MAX: usize> fmt::Display for Text<MAX> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for chunk in self.0.utf8_chunks() {
+        for chunk in self.as_bytes().utf8_chunks() {
             f.write_str(chunk.valid())?;
             if !chunk.invalid().is_empty() {
                 f.write_str("\u{fffd}")?;
@@ -114,7 +187,7 @@ impl<const MAX: usize> fmt::Display for Text<MAX> {
 
 impl<const MAX: usize> fmt::Debug for Text<MAX> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\"{}\"", self.0.escape_ascii())
+        write!(f, "\"{}\"", self.as_bytes().escape_ascii())
     }
 }
 
