@@ -3,7 +3,6 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -20,6 +19,10 @@ use crate::bench::sample::float;
 
 const GROUP: &str = "bench";
 
+/// A daemon's configuration and state on its host.
+const CONFIG: &str = "/etc/corosync/corosync.conf";
+const STATE: &str = "/var/lib/corosync";
+
 /// At a given rate, messages are sent in bursts this far apart, as timers allow.
 const TICK: Duration = Duration::from_millis(1);
 
@@ -28,8 +31,6 @@ const TICK: Duration = Duration::from_millis(1);
 pub(crate) struct Load {
     /// This process's node.
     pub(crate) node: NodeId,
-    pub(crate) config: PathBuf,
-    pub(crate) state: PathBuf,
     /// Number of members to wait for first.
     pub(crate) nodes: usize,
     pub(crate) seconds: u32,
@@ -37,6 +38,8 @@ pub(crate) struct Load {
     pub(crate) sizes: Vec<usize>,
     /// Also measure the latency at half the rate.
     pub(crate) latency: bool,
+    /// Messages per second for that, instead of half the rate.
+    pub(crate) rate: Option<f64>,
 }
 
 /// Sends messages, and prints `size messages seconds median p99` for each size: first as many as are accepted, then half as many to
@@ -46,7 +49,7 @@ pub(crate) fn run(load: &Load) -> Outcome {
         .enable_all()
         .build()?;
     runtime.block_on(async {
-        let node = start(load.node, &load.config, &load.state)?;
+        let node = start(load.node)?;
         let result = embedded(load, &node).await;
         node.leave().await;
         result
@@ -63,14 +66,14 @@ fn print(size: usize, sent: &Sent) -> io::Result<()> {
 }
 
 /// Starts the node; must be called in a runtime.
-fn start(me: NodeId, config: &Path, state: &Path) -> Result<Node, Failure> {
-    let text = std::fs::read_to_string(config)?;
-    let parsed = ringwright_config::parse(&config.display().to_string(), text);
+fn start(me: NodeId) -> Result<Node, Failure> {
+    let text = std::fs::read_to_string(CONFIG)?;
+    let parsed = ringwright_config::parse(CONFIG, text);
     let config = parsed
         .accepted()
         .map_err(|_| Failure::new("corosync.conf has errors"))?;
     let settings = settings(&config, me).map_err(Failure::new)?;
-    let store = FileStore::open(state, me)?;
+    let store = FileStore::open(STATE, me)?;
     let address = watch::channel(true).1;
     Driver::start(settings.node, 1, settings.transport, store, address).map_err(Failure::new)
 }
@@ -84,7 +87,8 @@ async fn embedded(load: &Load, node: &Node) -> Result<(), Failure> {
     for &size in &load.sizes {
         let mut sent = send(node, size, load.seconds, None).await?;
         if load.latency {
-            let rate = float(sent.delivered) / sent.took.as_secs_f64() / 2.0;
+            let half = float(sent.delivered) / sent.took.as_secs_f64() / 2.0;
+            let rate = load.rate.unwrap_or(half);
             sent.latencies = send(node, size, load.seconds, Some(rate)).await?.latencies;
             sent.latencies.sort_unstable();
         }

@@ -1,6 +1,6 @@
 //! `ringwright bench throughput`: measures how much nodes of a ring can send, with ringwright and corosync in turn.
 
-mod load;
+pub(crate) mod load;
 pub(crate) mod plain;
 mod show;
 
@@ -13,17 +13,12 @@ use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::unistd::geteuid;
 use ringwright_command::{Failure, Outcome};
-use ringwright_node::NodeId;
 use serde::Serialize;
 use tempfile::TempDir;
 
 use super::hosts::{self, Hosts, Program, Timers, Transport};
 use crate::chart;
 use crate::html;
-
-/// A daemon's configuration and state on its host.
-const CONFIG: &str = "/etc/corosync/corosync.conf";
-const STATE: &str = "/var/lib/corosync";
 
 /// The programs in a ring, and the process that loads its first node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
@@ -234,25 +229,6 @@ fn output(child: Child, what: &dyn fmt::Display) -> Result<String, Failure> {
     }
     let why = String::from_utf8_lossy(&output.stderr).into_owned();
     Err(Failure::new(format!("{what}: {}", why.trim())))
-}
-
-/// Loads a host's node, which becomes this process.
-pub(crate) fn load(
-    node: u32,
-    nodes: u32,
-    seconds: u32,
-    sizes: Vec<usize>,
-    latency: bool,
-) -> Outcome {
-    load::run(&load::Load {
-        node: NodeId(node),
-        config: CONFIG.into(),
-        state: STATE.into(),
-        nodes: nodes as usize,
-        seconds,
-        sizes,
-        latency,
-    })
 }
 
 fn strings(words: &[&str]) -> Vec<String> {

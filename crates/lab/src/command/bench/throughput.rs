@@ -5,10 +5,10 @@ use std::process::ExitCode;
 
 use clap::Args;
 use ringwright_command::Outcome;
-use ringwright_node::PAYLOAD_MAX;
+use ringwright_node::{NodeId, PAYLOAD_MAX};
 
 use crate::bench::hosts::Transport;
-use crate::bench::throughput::{self, plain};
+use crate::bench::throughput::{self, load, plain};
 
 /// Measure how much nodes of a ring can send, and how soon, with ringwright and, if installed, corosync in turn
 ///
@@ -100,6 +100,9 @@ pub(crate) struct Load {
     /// Only send at the full rate
     #[arg(long)]
     no_latency: bool,
+    /// Measure the latency at this many messages a second, instead of half the full rate
+    #[arg(long)]
+    rate: Option<f64>,
     /// Only count plain UDP datagrams, until killed
     #[arg(long)]
     count: bool,
@@ -117,13 +120,14 @@ impl Load {
             println!("{}", plain::send(self.nodes, self.seconds)?);
             return Ok(ExitCode::SUCCESS);
         }
-        throughput::load(
-            self.node,
-            self.nodes,
-            self.seconds,
-            self.sizes,
-            !self.no_latency,
-        )
+        load::run(&load::Load {
+            node: NodeId(self.node),
+            nodes: self.nodes as usize,
+            seconds: self.seconds,
+            sizes: self.sizes,
+            latency: !self.no_latency,
+            rate: self.rate,
+        })
     }
 }
 
