@@ -25,6 +25,10 @@ const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 /// Maximum number of batches to discard: more than the kernel's buffers hold.
 const DRAIN_MAX: usize = 1 << 12;
 
+/// Bytes of messages that are encrypted before they are sent, about one system call's worth. Receivers decrypt them while the next
+/// ones are encrypted.
+const FLUSH_BYTES: usize = 56 << 10;
+
 /// A timer that is later than this may follow a pause of the process: datagrams received meanwhile are then handled first.
 const LATE: Duration = Duration::from_millis(5);
 
@@ -308,8 +312,15 @@ fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
 
 impl Socket for KnetSocket {
     async fn send(&mut self, datagrams: &[(Target, Bytes)]) -> io::Result<()> {
+        let mut bytes = 0;
         for (to, message) in datagrams {
             self.layer.input(Input::Send { to: *to, message });
+            bytes += message.len();
+            // The token leaves at once, so that the next node can begin.
+            if bytes >= FLUSH_BYTES || *to != Target::All {
+                bytes = 0;
+                self.flush().await;
+            }
         }
         self.flush().await;
         self.error.take().map_or(Ok(()), Err)
