@@ -91,6 +91,7 @@ pub use nodelist::Node;
 pub use quorum::{Provider, Quorum};
 pub use ringwright_totem::cmap::Value;
 pub use scheduling::Scheduling;
+pub use schema::is_section;
 pub use span::Span;
 pub use totem::{Interface, IpVersion, Totem, Transport};
 pub use version::CorosyncVersion;

@@ -104,6 +104,13 @@ pub(crate) const TOP: &[&str] = &[
     "service",
 ];
 
+/// Returns true for the name of a section by which a text is recognised as a corosync.conf, or as a part of one.
+#[must_use]
+pub fn is_section(name: &str) -> bool {
+    let mut all = TOP.iter().chain(&["node", "interface"]);
+    all.any(|section| section.eq_ignore_ascii_case(name))
+}
+
 const PLUGIN: &str = "corosync 2 and later load no plugins: Pacemaker is started separately";
 const OPENAIS: &str = "it belonged to openais and corosync 1";
 const REDUNDANT_RING: &str =

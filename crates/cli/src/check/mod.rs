@@ -26,21 +26,6 @@ pub(crate) use k3s::k3s;
 pub(crate) use line::text;
 pub(crate) use sarif::sarif;
 
-/// Sections of a corosync.conf; every file has at least one.
-const SECTIONS: [&str; 11] = [
-    "totem",
-    "nodelist",
-    "node",
-    "interface",
-    "quorum",
-    "logging",
-    "system",
-    "resources",
-    "nozzle",
-    "uidgid",
-    "service",
-];
-
 /// Options of a check.
 #[derive(Debug)]
 pub(crate) struct Options {
@@ -122,7 +107,7 @@ fn looks_like_conf(file: &File) -> bool {
             continue;
         }
         let first = text.split([' ', '\t', '{', '.']).next().unwrap_or(text);
-        has_section |= SECTIONS.iter().any(|name| name.eq_ignore_ascii_case(first));
+        has_section |= ringwright_config::is_section(first);
         // `key = value` is a frequent mistake.
         let is_pair = text
             .split_once('=')

@@ -93,15 +93,23 @@ impl Configuration {
             Self::Path(path) | Self::Content(path, _) => path,
         }
     }
+
+    /// Returns false for copies such as `corosync.conf.bak`, and for files of other programs: named.conf has `logging {`, too.
+    fn is_in_use(&self) -> bool {
+        let path = self.path();
+        let has_totem = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains("totem");
+        path.ends_with("corosync.conf")
+            || path.extension().is_some_and(|ending| ending == "conf")
+                && match self {
+                    Self::Path(path) => std::fs::read(path).is_ok_and(|bytes| has_totem(&bytes)),
+                    Self::Content(_, bytes) => has_totem(bytes),
+                }
+    }
 }
 
 /// Returns true if a file is a corosync.conf rather than a log or the output of a tool.
 fn is_configuration(text: &str) -> bool {
-    static SECTION: LazyLock<Regex> = LazyLock::new(|| {
-        Regex::new(r"(?m)^\s*(?:totem|nodelist|quorum|interface|logging)\s*\{")
-            .expect("a valid expression")
-    });
-    SECTION.is_match(text)
+    text.lines().any(paste::opens_section)
 }
 
 impl Input {
@@ -129,13 +137,7 @@ impl Input {
                     anstream::eprintln!("{}: skipped: {error}", path.display());
                     Vec::new()
                 });
-                // Not copies such as `corosync.conf.bak`.
-                found.retain(|found| {
-                    found
-                        .path()
-                        .extension()
-                        .is_some_and(|extension| extension == "conf")
-                });
+                found.retain(Configuration::is_in_use);
                 configurations.append(&mut found);
             }
             return Ok(configurations);
@@ -473,6 +475,20 @@ mod tests {
         assert_eq!(named("# pcs status").as_deref(), Some(""));
         assert_eq!(named("# Right answer: none"), None);
         assert_eq!(named("Dec 20 08:07:56 n1 corosync[1]: # pcs"), None);
+    }
+
+    #[test]
+    fn other_programs_files_are_not_corosyncs() {
+        let dir = tempfile::tempdir().expect("a directory");
+        for (name, text) in [
+            ("named.conf", "logging {\n};\n"),
+            ("n1.conf", "totem {\n}\n"),
+        ] {
+            std::fs::write(dir.path().join(name), text).expect("a file");
+        }
+        let found = Input::default().read(dir.path()).expect("files");
+        let found: Vec<&Path> = found.iter().map(Configuration::path).collect();
+        assert_eq!(found, [dir.path().join("n1.conf")]);
     }
 
     #[test]

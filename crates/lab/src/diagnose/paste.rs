@@ -142,16 +142,19 @@ fn joined(lines: Vec<(usize, Cow<'_, str>)>) -> Vec<(usize, Cow<'_, str>)> {
     whole
 }
 
+/// Returns true if a line opens a section of corosync.conf.
+pub(super) fn opens_section(line: &str) -> bool {
+    line.split_once('{')
+        .is_some_and(|(name, _)| ringwright_config::is_section(name.trim()))
+}
+
 /// Extracts a corosync.conf from a text with other content, such as a forum post. Returns it, and the rest with empty lines in its
 /// place; `None` if there is no whole one, or nothing else.
 pub(super) fn configuration(text: &str) -> Option<(String, String)> {
-    static SECTION: LazyLock<Regex> = LazyLock::new(|| {
-        pattern(r"^\s*(?:totem|nodelist|quorum|logging|system|resources|uidgid|nozzle)\s*\{")
-    });
     let (mut inside, mut rest, mut depth) = (String::new(), String::new(), 0_usize);
     for line in text.lines() {
         let line = unquoted(line);
-        let is_inside = depth > 0 || SECTION.is_match(&line);
+        let is_inside = depth > 0 || opens_section(&line);
         if is_inside {
             depth += line.matches('{').count();
             depth = depth.checked_sub(line.matches('}').count())?;
@@ -179,6 +182,13 @@ mod tests {
     fn text(text: &str) -> Vec<String> {
         let lines = lines(text).into_iter();
         lines.map(|(_, line)| line.trim_end().to_owned()).collect()
+    }
+
+    #[test]
+    fn every_section_is_taken_from_a_post() {
+        let file = "totem {\n}\nservice {\nname: pacemaker\n}\n";
+        let (inside, rest) = configuration(&format!("My file:\n{file}")).expect("a file");
+        assert_eq!((inside.trim(), rest.trim()), (file.trim(), "My file:"));
     }
 
     #[test]
