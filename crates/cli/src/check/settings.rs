@@ -9,6 +9,9 @@ use ringwright_totem::quorum::Options;
 
 use super::sanitized;
 
+/// A stop of more seconds than this is worth a warning: watchdogs reset a host whose cluster stands still for too long.
+const WATCHDOG: f64 = 30.0;
+
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
 /// the effect of a lost node.
 pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::Result<()> {
@@ -67,7 +70,10 @@ fn losses(config: &Config) -> String {
     let timing = &config.totem.timing;
     let stop = (timing.token() + timing.consensus()).as_secs_f64();
     let count = config.nodes.len();
-    let stops = format!("{count} nodes; corosync stops for up to {stop:.1} s when one is lost");
+    let mut stops = format!("{count} nodes; corosync stops for up to {stop:.1} s when one is lost");
+    if stop > WATCHDOG {
+        stops += " (longer than some watchdogs wait)";
+    }
     if config.quorum.provider.is_none() {
         return format!(
             "{stops}; without a quorum provider, every part of a split cluster continues"
@@ -141,6 +147,18 @@ mod tests {
     use ringwright_totem::quorum::DeviceOptions;
 
     use super::*;
+
+    #[test]
+    fn a_long_stop_is_compared_with_watchdogs() {
+        let of = |nodes: u32| {
+            let node = |id| format!("node {{\nnodeid: {id}\nring0_addr: 10.0.0.{id}\n}}\n");
+            let nodes: String = (1..=nodes).map(node).collect();
+            let text = format!("totem {{\nversion: 2\n}}\nnodelist {{\n{nodes}}}\n");
+            losses(&ringwright_config::parse("corosync.conf", text).config)
+        };
+        assert!(of(28).contains("43.8 s when one is lost (longer than some watchdogs wait)"));
+        assert!(!of(3).contains("watchdog"));
+    }
 
     #[test]
     fn a_cluster_survives_losses_that_leave_a_majority() {
