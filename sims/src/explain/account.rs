@@ -1,10 +1,12 @@
 //! Runs many schedules of one class of fault and counts the results.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::draft::draw;
 use super::effect::{Counts, Effect, running};
+use super::memory::{Known, Results, Schedule};
+use super::remedy::restarted;
 use super::{Fault, Question, Remedy};
 use crate::scenario::{Case, Run};
 use crate::step::Step;
@@ -77,6 +79,7 @@ pub(super) fn count(
     fault: &Fault,
     remedies: &[Remedy],
     seeds: Range<u64>,
+    results: &Results,
 ) -> Account {
     let mut account = Account::default();
     for seed in seeds {
@@ -84,27 +87,40 @@ pub(super) fn count(
         for remedy in remedies {
             remedy.apply_to_case(&mut case, question.token);
         }
-        let (_, effect) = evaluate(question, &mut case, remedies);
-        account.add(seed, effect);
+        let meant = running(&case);
+        let get = |case: &Case| {
+            let schedule = Schedule {
+                script: case.script.clone(),
+                until: case.until,
+                meant: meant.clone(),
+            };
+            results.get(seed, schedule, || {
+                let timeline = run(case).timeline;
+                Known {
+                    effect: Effect::new(&timeline, &meant, question),
+                    restarted: restarted(case, &timeline),
+                }
+            })
+        };
+        let mut known = get(&case);
+        if remedies.contains(&Remedy::RestartOnFailure) {
+            for _ in 0..RESTARTS_MAX {
+                let Some(script) = known.restarted.take() else {
+                    break;
+                };
+                case.script = script;
+                known = get(&case);
+            }
+        }
+        account.add(seed, known.effect);
     }
     account
 }
 
-/// Runs a case to its end. Remedies may add verbs in response to its events.
-pub(super) fn evaluate(question: &Question, case: &mut Case, remedies: &[Remedy]) -> (Run, Effect) {
-    let meant: BTreeSet<u32> = running(case);
-    let mut run = run(case);
-    for _ in 0..RESTARTS_MAX {
-        let mut changed = false;
-        for remedy in remedies {
-            changed |= remedy.react(case, &run.timeline);
-        }
-        if !changed {
-            break;
-        }
-        run = self::run(case);
-    }
-    let effect = Effect::new(&run.timeline, &meant, question);
+/// Runs a case to its end.
+pub(super) fn evaluate(question: &Question, case: &Case) -> (Run, Effect) {
+    let run = run(case);
+    let effect = Effect::new(&run.timeline, &running(case), question);
     (run, effect)
 }
 

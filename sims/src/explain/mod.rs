@@ -25,6 +25,7 @@ mod effect;
 mod fault;
 mod faults;
 mod machines;
+mod memory;
 mod pool;
 mod remedy;
 mod shrink;
@@ -49,6 +50,7 @@ pub use machines::{File, FilesError, NODES_MAX};
 pub use remedy::{Proof, Remedy};
 pub use symptom::Symptom;
 
+use memory::Memory;
 use pool::{Job, Progress};
 
 /// The runs per thousand for which a symptom counts as coming and going. With fewer it is absent, with more it is permanent.
@@ -194,7 +196,7 @@ impl Question {
         let mut draft = draft::Draft::new(self, 0);
         draft.start_all();
         draft.run_until_settled();
-        let (run, effect) = account::evaluate(self, &mut draft.case(), &[]);
+        let (run, effect) = account::evaluate(self, &draft.case());
         (run.outcome, effect.counts.apart == 0)
     }
 
@@ -211,7 +213,7 @@ impl Question {
         if fault.cause != Cause::PacketSize {
             case = shrink::shrink(self, case);
         }
-        let (run, _) = account::evaluate(self, &mut case, &[]);
+        let (run, _) = account::evaluate(self, &case);
         (case, run)
     }
 
@@ -230,10 +232,10 @@ impl Question {
 /// Ranks the causes, without details. `progress` is called from any thread with the number of finished runs and the total known so
 /// far. Equal questions have equal answers.
 pub fn rank(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ranking {
-    ranking(question, &Progress::new(progress))
+    ranking(question, &Progress::new(progress), &mut Memory::default())
 }
 
-fn ranking(question: &Question, progress: &Progress<'_>) -> Ranking {
+fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) -> Ranking {
     let (baseline, together) = question.without_fault();
     if !together {
         return Ranking {
@@ -246,7 +248,7 @@ fn ranking(question: &Question, progress: &Progress<'_>) -> Ranking {
     let faults: Vec<&'static Fault> = question.faults().collect();
     let jobs = faults.iter().map(|&fault| Job::plain(question, fault));
     let jobs: Vec<Job> = jobs.collect();
-    let accounts = pool::run(&jobs, progress);
+    let accounts = pool::run(&jobs, progress, memory);
     let (mut able, unable): (Vec<_>, Vec<_>) = faults
         .into_iter()
         .zip(accounts)
@@ -262,13 +264,13 @@ fn ranking(question: &Question, progress: &Progress<'_>) -> Ranking {
 
 /// Answers a question in full: with the shortest schedule of each class, and all remedies, proven. `progress` is called as by [`rank`].
 pub fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Answer {
-    let progress = Progress::new(progress);
+    let (progress, mut memory) = (Progress::new(progress), Memory::default());
     let Ranking {
         baseline,
         by_itself,
         able,
         unable,
-    } = ranking(question, &progress);
+    } = ranking(question, &progress, &mut memory);
     if by_itself {
         return Answer {
             baseline,
@@ -283,11 +285,11 @@ pub fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ans
             .chain(&unable)
             .map(|(fault, account)| (*fault, account)),
     );
-    let remedied = remedied(question, before, &progress);
+    let remedied = remedied(question, before, &progress, &mut memory);
     Answer {
         baseline,
         by_itself,
-        ranked: detail(question, able, &progress),
+        ranked: detail(question, able, &progress, &mut memory),
         unable,
         remedied,
     }
@@ -349,6 +351,7 @@ fn detail(
     question: &Question,
     ranked: Vec<(&'static Fault, Account)>,
     progress: &Progress<'_>,
+    memory: &mut Memory,
 ) -> Vec<Ranked> {
     let mut jobs = Vec::new();
     let mut remedies = Vec::new();
@@ -365,7 +368,7 @@ fn detail(
             remedies.push((place, remedy));
         }
     }
-    let accounts = pool::run(&jobs, progress);
+    let accounts = pool::run(&jobs, progress, memory);
     let mut ranked: Vec<Ranked> = ranked
         .into_iter()
         .map(|(fault, account)| ranked_of(question, fault, account))
@@ -400,7 +403,12 @@ fn ranked_of(question: &Question, fault: &'static Fault, account: Account) -> Ra
 }
 
 /// Runs every class again with all preventive remedies. Faults with differing files are left out, as the files are then the same.
-fn remedied(question: &Question, before: Counts, progress: &Progress<'_>) -> Remedied {
+fn remedied(
+    question: &Question,
+    before: Counts,
+    progress: &Progress<'_>,
+    memory: &mut Memory,
+) -> Remedied {
     let beforehand = [Remedy::WaitForAddress, Remedy::RestartOnFailure];
     let remedies: Vec<Remedy> = remedy::quorum_remedies(question)
         .into_iter()
@@ -416,7 +424,7 @@ fn remedied(question: &Question, before: Counts, progress: &Progress<'_>) -> Rem
         .map(|fault| Job::with(&proven, fault, &remedies))
         .collect();
     let mut after = Counts::default();
-    for account in pool::run(&jobs, progress) {
+    for account in pool::run(&jobs, progress, memory) {
         after.merge(&account.counts);
     }
     Remedied {

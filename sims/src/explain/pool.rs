@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
 use super::account::{Account, count};
+use super::memory::Memory;
 use super::{Cause, Fault, Question, Remedy};
 
 /// The number of schedules that a thread takes at a time.
@@ -57,7 +58,11 @@ impl<'a> Progress<'a> {
 }
 
 /// Runs jobs, and returns one account per job, in order.
-pub(super) fn run(jobs: &[Job], progress: &Progress<'_>) -> Vec<Account> {
+pub(super) fn run(jobs: &[Job], progress: &Progress<'_>, memory: &mut Memory) -> Vec<Account> {
+    let results = jobs
+        .iter()
+        .map(|job| memory.results(&job.question.setup, job.fault));
+    let results: Vec<_> = results.collect();
     let mut chunks = Vec::new();
     for (place, job) in jobs.iter().enumerate() {
         let mut from = 0;
@@ -75,7 +80,13 @@ pub(super) fn run(jobs: &[Job], progress: &Progress<'_>) -> Vec<Account> {
     let work = || {
         while let Some((place, seeds)) = chunks.get(next.fetch_add(1, Ordering::Relaxed)) {
             let job = &jobs[*place];
-            let account = count(&job.question, job.fault, &job.remedies, seeds.clone());
+            let account = count(
+                &job.question,
+                job.fault,
+                &job.remedies,
+                seeds.clone(),
+                &results[*place],
+            );
             let ran = account.counts.runs;
             accounts[*place]
                 .lock()

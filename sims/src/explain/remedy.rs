@@ -13,7 +13,7 @@ use super::effect::last_verb;
 use super::{Cause, Circumstance, Counts, Fault, Question, conf};
 use crate::implementation::Implementation;
 use crate::scenario::Case;
-use crate::script::{Store, Verb};
+use crate::script::{Script, Store, Verb};
 use crate::setup::Machine;
 use crate::timeline::{State, Timeline};
 
@@ -250,36 +250,37 @@ impl Remedy {
         case.script.extend(more.into_iter().map(|verb| (at, verb)));
         case.until = at + token.mul_f64(4.4) + Duration::from_secs(5);
     }
+}
 
-    /// Adds starts in response to the events of a run. Returns false if there is nothing to add.
-    pub(super) fn react(self, case: &mut Case, timeline: &Timeline) -> bool {
-        if self != Self::RestartOnFailure {
-            return false;
+/// Returns the script with a start for each daemon that failed in a run; `None` if there is nothing to add.
+pub(super) fn restarted(case: &Case, timeline: &Timeline) -> Option<Script> {
+    let mut starts = Vec::new();
+    for lane in &timeline.lanes {
+        let node = NodeId(lane.node);
+        let ended = lane.spans.iter().rev().find_map(|span| match &span.state {
+            // A kill by the script is not a failure of the daemon.
+            State::Dead { how } if how != "signal 9" => Some(span.from),
+            _ => None,
+        });
+        let Some(ended) = ended else {
+            continue;
+        };
+        let at = Instant::ZERO + Duration::from_micros(ended) + RESTART_AFTER;
+        let is_start = |(when, verb): &(Instant, Verb)| {
+            *when >= at && matches!(verb, Verb::Start { node: started, .. } if *started == node)
+        };
+        if at < case.until && !case.script.iter().any(is_start) {
+            let store = Store::Kept;
+            starts.push((at, Verb::Start { node, store }));
         }
-        let mut changed = false;
-        for lane in &timeline.lanes {
-            let node = NodeId(lane.node);
-            let ended = lane.spans.iter().rev().find_map(|span| match &span.state {
-                // A kill by the script is not a failure of the daemon.
-                State::Dead { how } if how != "signal 9" => Some(span.from),
-                _ => None,
-            });
-            let Some(ended) = ended else {
-                continue;
-            };
-            let at = Instant::ZERO + Duration::from_micros(ended) + RESTART_AFTER;
-            let is_start = |(when, verb): &(Instant, Verb)| {
-                *when >= at && matches!(verb, Verb::Start { node: started, .. } if *started == node)
-            };
-            if at < case.until && !case.script.iter().any(is_start) {
-                let store = Store::Kept;
-                case.script.push((at, Verb::Start { node, store }));
-                changed = true;
-            }
-        }
-        case.script.sort_by_key(|(at, _)| *at);
-        changed
     }
+    if starts.is_empty() {
+        return None;
+    }
+    let mut script = case.script.clone();
+    script.append(&mut starts);
+    script.sort_by_key(|(at, _)| *at);
+    Some(script)
 }
 
 /// Delays the start of each daemon until just after its interface comes up for the last time.

@@ -1,5 +1,6 @@
 //! Finds the shortest schedule with the same effect: fewest verbs, then the earliest and roundest times.
 
+use std::cell::RefCell;
 use std::mem::discriminant;
 use std::time::Duration;
 
@@ -16,8 +17,21 @@ const GRIDS: [u64; 4] = [1000, 500, 250, 100];
 
 /// Returns the shortest case with the same outcome and the same effects as the given one.
 pub(super) fn shrink(question: &Question, case: Case) -> Case {
-    let (_, wanted) = evaluate(question, &mut case.clone(), &[]);
-    let same = |case: &Case| evaluate(question, &mut case.clone(), &[]).1 == wanted;
+    let (_, wanted) = evaluate(question, &case);
+    // Many attempts change nothing, such as rounding a round time, or repeat an earlier one.
+    let tried = RefCell::new(vec![(case.script.clone(), case.until, true)]);
+    let same = |case: &Case| {
+        let mut tried = tried.borrow_mut();
+        let mut all = tried.iter();
+        if let Some((.., is_same)) =
+            all.find(|(script, until, _)| *script == case.script && *until == case.until)
+        {
+            return *is_same;
+        }
+        let is_same = evaluate(question, case).1 == wanted;
+        tried.push((case.script.clone(), case.until, is_same));
+        is_same
+    };
     let mut best = case;
     drop_verbs(&mut best, &same);
     let starts = best
