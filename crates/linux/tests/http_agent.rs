@@ -1,7 +1,9 @@
 //! The agent `ocf:ringwright:http`, and a server on loopback that it asks.
 
+use std::fs::{self, Permissions};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
@@ -51,6 +53,7 @@ fn run(directory: &Path, action: &str, parameters: &[(&str, &str)]) -> i32 {
         .arg(agent)
         .arg(action)
         .env("HA_RSCTMP", directory)
+        .env("PATH", format!("{}:/usr/bin:/bin", directory.display()))
         .env("OCF_RESOURCE_INSTANCE", "api")
         .envs(parameters)
         .status();
@@ -86,6 +89,28 @@ fn the_agent_runs_as_long_as_the_service_answers() {
         STOPPED,
         "a failed start leaves nothing behind"
     );
+}
+
+#[test]
+#[ignore = "needs curl"]
+fn with_an_attribute_the_agent_reports_instead_of_failing() {
+    let directory = tempfile::tempdir().unwrap();
+    let updater = directory.path().join("attrd_updater");
+    fs::write(&updater, "#!/bin/sh\necho \"$*\" >\"$0.called\"\n").unwrap();
+    fs::set_permissions(&updater, Permissions::from_mode(0o755)).unwrap();
+    let (url, status) = server();
+    for (action, code, expected) in [
+        ("start", 500, "--update 0"),
+        ("monitor", 200, "--update 1"),
+        ("monitor", 500, "--update 0"),
+        ("stop", 200, "--delete"),
+    ] {
+        status.store(code, Ordering::SeqCst);
+        let parameters = [("url", &url[..]), ("attribute", "api")];
+        assert_eq!(run(directory.path(), action, &parameters), DONE);
+        let called = fs::read_to_string(updater.with_extension("called")).unwrap();
+        assert_eq!(called.trim(), format!("--name api {expected}"), "{action}");
+    }
 }
 
 #[test]
