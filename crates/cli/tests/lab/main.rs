@@ -11,6 +11,7 @@ mod garbage;
 mod hosts;
 mod journal;
 mod knet;
+mod monitoring;
 mod programs;
 mod promotion;
 mod quorum;
