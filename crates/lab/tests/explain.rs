@@ -248,3 +248,38 @@ fn invalid_questions_are_rejected() {
         "{why}"
     );
 }
+
+const LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/logs");
+
+#[test]
+fn logs_are_listed_as_facts_that_rule_causes_out() {
+    let cut = text(&[&format!("{LOGS}/link-both")]);
+    let (facts, ruled_out) = cut.split_once("\nRuled out:\n").expect("two lists");
+    assert!(
+        facts.contains("- n3: a new ring, n1 and n2 left (n3.log:24)"),
+        "{cut}"
+    );
+    assert!(
+        ruled_out.contains("A crash, stop or power loss of n3"),
+        "{cut}"
+    );
+    assert!(cut.lines().all(|line| line.chars().count() <= 80), "{cut}");
+    let killed = text(&[&format!("{LOGS}/killed")]);
+    assert!(!killed.contains("A crash, stop"), "{killed}");
+    assert!(killed.contains("A proper stop of n3"), "{killed}");
+}
+
+#[test]
+fn page_opens_with_what_logs_show() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let path = dir.path().join("why.html");
+    let (page, logs) = (path.to_str().expect("a path"), format!("{LOGS}/wrong-key"));
+    for files in [&[&logs[..]][..], &[&logs, "report.conf"]] {
+        text(&[&["--html", page], files].concat());
+        let html = fs::read_to_string(page).expect("the page");
+        let (_, first) = html.split_once("<h2>").expect("a heading");
+        assert!(first.starts_with("n3 has another key"), "{files:?}");
+        assert!(html.contains("n1.log:"), "{files:?}");
+        assert!(!html.contains("2:{2,3}"), "notation needs words");
+    }
+}

@@ -70,7 +70,7 @@ pub(crate) struct Explain {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
-    /// Write an HTML page with the full answer and a timeline for each cause
+    /// Write an HTML page with the full answer; with a corosync.conf, also a timeline for each cause
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }

@@ -62,8 +62,8 @@ pub(super) enum LogEvent {
     OtherCipher,
     /// A packet of another transport, from this address.
     OtherTransport(String),
-    /// The node that a packet names has another address than this sender.
-    OtherSender(String),
+    /// The node that a packet names has another address or port than this sender.
+    OtherSender { address: String, port: u16 },
     /// This node's configured address and port on a link.
     OwnAddress {
         link: u8,
@@ -207,8 +207,11 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             r"^Message received from (\S+) has bad magic number \(probably sent by .*Kronosnet",
             |it| Some(LogEvent::OtherTransport(it[1].to_owned())),
         ),
-        (r"Packet rejected from \[?([^\]\s]+?)\]?:\d+", |it| {
-            Some(LogEvent::OtherSender(it[1].to_owned()))
+        (r"Packet rejected from \[?([^\]\s]+?)\]?:(\d+)", |it| {
+            Some(LogEvent::OtherSender {
+                address: it[1].to_owned(),
+                port: it[2].parse().ok()?,
+            })
         }),
         (
             r"^Configured link number (\d+): local addr: ([^,\s]+)(?:, port=(\d+))?",

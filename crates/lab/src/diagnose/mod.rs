@@ -6,11 +6,12 @@
 //!
 //! [`input`] recognises lines in any file; [`host`] groups them by host, [`names`] removes names shared by several hosts, and [`merge`]
 //! corrects clocks;
-//! [`case`] determines which nodes were lost; each of the [`rules`] looks for one cause.
+//! [`case`] determines which nodes were lost; each of the [`rules`] looks for one cause, and [`facts`] lists what they rest on.
 
 mod cache;
 mod case;
 mod event;
+mod facts;
 mod host;
 mod input;
 mod line;
@@ -36,13 +37,20 @@ use ringwright_config::lint::Cluster;
 
 use crate::answer::Answer;
 use case::Case;
+pub(crate) use facts::Facts;
 use input::Configuration;
 pub(crate) use input::Input;
 
-/// Returns the causes that logs and outputs show, the most likely one first; none if nothing is wrong. `cluster` holds the corosync.conf
-/// files, if there are any.
-pub(crate) fn answers(input: Input, cluster: &Cluster) -> Vec<Answer> {
-    rules::answers(&Case::new(input, cluster))
+/// Returns the causes that logs and outputs show, the most likely one first, and the facts in them. There is no cause if nothing is
+/// wrong. `cluster` holds the corosync.conf files, if there are any.
+pub(crate) fn diagnose(input: Input, cluster: &Cluster) -> (Vec<Answer>, Facts) {
+    let case = Case::new(input, cluster);
+    (rules::answers(&case), Facts::new(&case))
+}
+
+#[cfg(test)]
+fn answers(input: Input, cluster: &Cluster) -> Vec<Answer> {
+    diagnose(input, cluster).0
 }
 
 /// Returns true if the answers explain how the nodelists of these files differ.

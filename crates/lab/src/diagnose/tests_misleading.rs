@@ -107,7 +107,7 @@ fn addresses_of_several_links_belong_to_one_node() {
     check(
         "own-links-swapped",
         ALL,
-        "The nodes do not agree on the address or `nodeid` of db3",
+        "The corosync.conf of db3 exchanges links 0 and 1",
         "db1",
     );
 }
@@ -141,4 +141,12 @@ fn node_that_all_others_lost_is_no_broken_pair() {
 #[test]
 fn log_of_killed_process_does_not_clear_it() {
     check("killed", ALL, "corosync died on db2", "cable");
+}
+
+#[test]
+fn one_log_suggests_exchanged_links() {
+    let log = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/logs/links-exchanged/n1.log");
+    let (input, _) = read(&[log]).expect("a file");
+    let found = answers(input, &Cluster::default());
+    assert!(found[1].cause.contains("exchanges its links"), "{found:#?}");
 }

@@ -7,16 +7,20 @@ use serde_json::{Value, json};
 use super::Explanation;
 use super::show::changed_files;
 use crate::answer::Answer;
+use crate::diagnose::Facts;
 use crate::evidence::Evidence;
 
-/// Returns an object with `causes` that logs and captures show, `evidence`, if there is any, and `answers`, one per implementation.
+/// Returns an object with `causes` that logs and captures show, the facts in `logs`, `evidence`, if there is any, and `answers`, one per
+/// implementation.
 pub(super) fn answers(
     causes: &[Answer],
+    facts: &Facts,
     explained: &[Explanation],
     evidence: Option<&Evidence>,
 ) -> Value {
     json!({
         "causes": causes,
+        "logs": facts,
         "evidence": evidence.map(Evidence::json),
         "answers": explained.iter().map(answer).collect::<Vec<_>>(),
     })

@@ -25,6 +25,7 @@ use ringwright_sims::timeline::{Outcome as Views, View};
 use ringwright_sims::{Implementation, UnknownImplementation};
 
 use crate::answer::{self, Answer};
+use crate::diagnose::Facts;
 use crate::evidence::{self, Evidence};
 use crate::html;
 use crate::{decode, diagnose};
@@ -33,6 +34,8 @@ use repairs::Repair;
 
 /// Exit status for files that can't be read or don't describe a cluster.
 const UNUSABLE: u8 = 2;
+
+const NO_FAULT: &str = "Nothing in these files shows a fault. The other nodes' logs may show more.";
 
 /// Command line options.
 #[derive(Debug)]
@@ -108,9 +111,9 @@ pub(crate) fn run(args: &ExplainArgs) -> Outcome {
     html::try_open(&args.html)?;
     let evidence = args.evidence(&cluster)?;
     let has_logs = !input.is_empty();
-    if files.is_empty() && (args.html.is_some() || args.symptom.is_some()) {
+    if files.is_empty() && args.symptom.is_some() {
         return Err(unusable(
-            "--html and --symptom need a simulation: add a corosync.conf",
+            "--symptom needs a simulation: add a corosync.conf",
         ));
     }
     if let Some(width) = input.cut {
@@ -123,7 +126,8 @@ pub(crate) fn run(args: &ExplainArgs) -> Outcome {
     } else {
         Vec::new()
     };
-    answers.extend(diagnose::answers(input, &cluster));
+    let (found, facts) = diagnose::diagnose(input, &cluster);
+    answers.extend(found);
     answers.extend(evidence.iter().flat_map(short::of_evidence));
     let is_shown = has_logs || evidence.is_some();
     let simulates =
@@ -135,11 +139,12 @@ pub(crate) fn run(args: &ExplainArgs) -> Outcome {
             evidence.as_ref().filter(|_| args.verbose),
             args.verbose,
         )?;
+        if args.verbose {
+            facts.write(&mut anstream::stdout().lock())?;
+        }
     }
     if !simulates {
-        if args.json {
-            println!("{}", json::answers(&answers, &[], evidence.as_ref()));
-        }
+        show(args, &answers, &facts, &[], evidence.as_ref())?;
         return Ok(ExitCode::SUCCESS);
     }
     let implementations = args.implementations.list();
@@ -157,7 +162,7 @@ pub(crate) fn run(args: &ExplainArgs) -> Outcome {
         .into_iter()
         .map(ask)
         .collect::<Result<_, _>>()?;
-    show(args, &answers, &explained, evidence.as_ref())?;
+    show(args, &answers, &facts, &explained, evidence.as_ref())?;
     Ok(status(
         explained
             .iter()
@@ -184,10 +189,7 @@ fn show_answers(answers: &[Answer], evidence: Option<&Evidence>, verbose: bool) 
         first.write(&mut out, verbose)?;
         answer::others(&mut out, others, verbose)?;
     } else {
-        writeln!(
-            out,
-            "Nothing in these files shows a fault. The other nodes' logs may show more."
-        )?;
+        writeln!(out, "{NO_FAULT}")?;
     }
     if let Some(evidence) = evidence {
         writeln!(out)?;
@@ -254,15 +256,20 @@ impl Implementations {
 fn show(
     args: &ExplainArgs,
     answers: &[Answer],
+    facts: &Facts,
     explained: &[Explanation],
     evidence: Option<&Evidence>,
 ) -> Result<(), Failure> {
-    if let (Some(path), false) = (&args.html, explained.is_empty()) {
-        page::write(path, explained)?;
+    if let Some(path) = &args.html {
+        page::write(path, answers, facts, explained)?;
     }
     let mut out = BufWriter::new(anstream::stdout().lock());
     if args.json {
-        writeln!(out, "{}", json::answers(answers, explained, evidence))?;
+        writeln!(
+            out,
+            "{}",
+            json::answers(answers, facts, explained, evidence)
+        )?;
     } else {
         match explained {
             [] => {}

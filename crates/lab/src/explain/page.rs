@@ -9,14 +9,36 @@ use ringwright_sims::script::text;
 use super::show::{
     causes, changed_files, describe, notes, proof_row, question_text, replay_line, share,
 };
-use super::{Explanation, repairs};
+use super::{Explanation, NO_FAULT, repairs};
+use crate::answer::Answer;
+use crate::diagnose::Facts;
 use crate::html::{Page, Share};
 use crate::story::implementation;
 
-/// Writes the page.
-pub(super) fn write(path: &Path, explained: &[Explanation]) -> Result<(), Failure> {
-    let title = explained.first().map_or_else(String::new, question_text);
+/// Writes the page. What logs and captures show comes before what simulations suggest.
+pub(super) fn write(
+    path: &Path,
+    observed: &[Answer],
+    facts: &Facts,
+    explained: &[Explanation],
+) -> Result<(), Failure> {
+    let question = explained.first().filter(|_| observed.is_empty());
+    let title = question.map_or_else(|| "What is wrong with the cluster?".into(), question_text);
     let mut page = Page::new(&title);
+    causes_in_short(&mut page, observed);
+    if observed.is_empty() && explained.is_empty() {
+        page.text(NO_FAULT);
+    }
+    for (heading, facts) in facts.lists() {
+        let rows = facts
+            .iter()
+            .map(|fact| vec![fact.text.clone(), fact.place.clone()]);
+        page.table(&[heading, "Line"], &rows.collect::<Vec<_>>());
+    }
+    if !observed.is_empty() && !explained.is_empty() {
+        page.heading("What else could happen with this corosync.conf");
+        page.text("The rest of this page comes from simulations.");
+    }
     for one in explained {
         answer(&mut page, one);
     }
@@ -60,7 +82,15 @@ fn answer(page: &mut Page, explained: &Explanation) {
 
 /// Opens with the answer and the timeline of its shortest schedule.
 fn first(page: &mut Page, explained: &Explanation) {
-    let answers = explained.answers();
+    causes_in_short(page, &explained.answers());
+    if let Some(best) = explained.answer.ranked.first() {
+        let text = describe(explained, best.fault);
+        page.timeline("How it happens", &text, &best.run.timeline);
+    }
+}
+
+/// Shows the first answer in full, and the causes of the others.
+fn causes_in_short(page: &mut Page, answers: &[Answer]) {
     let Some(first) = answers.first() else { return };
     page.heading(&first.cause);
     let rows = [
@@ -82,10 +112,6 @@ fn first(page: &mut Page, explained: &Explanation) {
         .collect();
     if !others.is_empty() {
         page.table(&["Also possible"], &others);
-    }
-    if let Some(best) = explained.answer.ranked.first() {
-        let text = describe(explained, best.fault);
-        page.timeline("How it happens", &text, &best.run.timeline);
     }
 }
 

@@ -80,11 +80,13 @@ pub(crate) fn standalone(title: &str, timeline: &Timeline) -> String {
 
 /// Describes the picture for readers who can't see it.
 fn sentence(title: &str, timeline: &Timeline) -> String {
+    let views = timeline.outcome().0.into_iter();
+    let views = views.map(|(node, view)| format!("node {node}: {}", story::view(&view)));
     let mut text = format!(
         "{title}. {} nodes over {}; at the end {}.",
         timeline.lanes.len(),
         story::seconds(timeline.until),
-        timeline.outcome()
+        views.collect::<Vec<_>>().join(". ")
     );
     for ((from, to), what) in story::alarms(timeline) {
         let _ = write!(

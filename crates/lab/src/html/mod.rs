@@ -260,7 +260,7 @@ fn final_state(timeline: &Timeline) -> String {
                 end.name,
                 end.node.to_string(),
                 end.software,
-                end.view.to_string(),
+                story::view(&end.view),
                 end.state,
                 end.ring,
                 floating.into(),
@@ -318,6 +318,7 @@ fn legend() -> String {
         );
     }
     html.push_str("<li><svg class=\"figure\" width=\"24\" height=\"14\" aria-hidden=\"true\"><line class=\"ring\" x1=\"12\" x2=\"12\" y1=\"0\" y2=\"14\"/></svg>a ring is installed</li>\n");
+    html.push_str("<li>{2,3}Q: nodes 2 and 3 form a ring with quorum</li>\n<li>{1}-: node 1 is alone, without quorum</li>\n");
     html.push_str("</ul></details>\n");
     html
 }

@@ -1,7 +1,7 @@
 //! Descriptions of states and views.
 
 use ringwright_sims::Implementation;
-use ringwright_sims::timeline::{Lane, Span, State};
+use ringwright_sims::timeline::{Lane, Span, State, View};
 
 /// States by their names in the style sheet, with descriptions.
 pub(crate) const STATES: &[(&str, &str)] = &[
@@ -41,6 +41,21 @@ pub(crate) fn shows(span: &Span) -> bool {
         State::Off | State::Loading | State::Waiting | State::Dead { .. }
     );
     runs && !span.members.is_empty()
+}
+
+/// Describes what the tools of a node show: `members 2, 3; no quorum`.
+pub(crate) fn view(view: &View) -> String {
+    match view {
+        View::Off => "off".into(),
+        View::Dead => "dead".into(),
+        View::Waits => "waits for its address".into(),
+        View::Members(members, _) if members.is_empty() => "no ring yet".into(),
+        View::Members(members, is_quorate) => {
+            let members: Vec<String> = members.iter().map(ToString::to_string).collect();
+            let quorum = if *is_quorate { "quorate" } else { "no quorum" };
+            format!("members {}; {quorum}", members.join(", "))
+        }
+    }
 }
 
 /// Formats members as `{1,2,3}`.

@@ -12,6 +12,7 @@ mod process;
 mod quorum;
 mod resources;
 mod split;
+mod twin;
 
 pub(super) use files::explains as explains_nodelists;
 
@@ -34,10 +35,12 @@ enum Kind {
 use Kind::{Fault, Reason, Sign};
 
 /// All rules. Of two answers with the same confidence, the first explains the other.
-const RULES: [(Kind, Rule); 59] = [
+const RULES: [(Kind, Rule); 64] = [
     (Reason, files::outdated),
     (Reason, packets::unreadable),
+    (Reason, exchanged::rejected),
     (Reason, packets::other_sender),
+    (Reason, twin::in_two_rings),
     (Reason, packets::other_port),
     (Reason, packets::port_taken),
     (Fault, split::two_node),
@@ -54,6 +57,7 @@ const RULES: [(Kind, Rule); 59] = [
     (Fault, files::other_votes),
     (Reason, process::died),
     (Reason, network::second_owner),
+    (Reason, twin::replaced),
     (Reason, network::interface_gone),
     (Reason, network::unplugged),
     (Reason, loss::long_packets),
@@ -70,6 +74,7 @@ const RULES: [(Kind, Rule); 59] = [
     (Sign, process::vanished),
     (Reason, loss::random_loss),
     (Sign, network::cut_off),
+    (Sign, exchanged::own_links),
     (Sign, network::never_there),
     (Fault, network::one_link),
     (Fault, flaps::unstable_link),
@@ -77,6 +82,7 @@ const RULES: [(Kind, Rule); 59] = [
     (Fault, loss::many_requests),
     (Fault, quorum::waits_for_all),
     (Sign, network::never_heard),
+    (Sign, exchanged::links_of_another),
     (Sign, process::not_running),
     (Fault, process::no_pacemaker),
     (Fault, quorum::too_few_votes),

@@ -226,7 +226,7 @@ fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> Stri
 /// Nodes have a wrong address or id for another node.
 pub(super) fn other_sender(case: &Case) -> Option<Answer> {
     let all = dropped(case, |event| match event {
-        LogEvent::OtherSender(sender) => Some((Some(sender), None)),
+        LogEvent::OtherSender { address, .. } => Some((Some(address), None)),
         _ => None,
     });
     let host = case.host_name(all.first()?.host);
