@@ -29,7 +29,7 @@ impl Config {
     }
 
     /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or the size of the last snapshot if that
-    /// is more. A command counts 128 bytes more than its length. Default: 2 MiB.
+    /// is more. Commands that are sent together count 128 bytes more than their length. Default: 2 MiB.
     #[must_use]
     pub fn with_log_bytes(mut self, bytes: usize) -> Self {
         self.log_bytes = bytes;

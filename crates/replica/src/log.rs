@@ -7,6 +7,8 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::batch::Batch;
+
 /// The time between two changes of membership. Later terms are greater, and no two are equal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Term {
@@ -22,20 +24,6 @@ pub(crate) struct Position {
     pub(crate) index: u64,
 }
 
-/// A client's command.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Command {
-    /// The client process: its node and a random number.
-    pub(crate) node: u32,
-    pub(crate) incarnation: u64,
-    /// Number of the command within the process, from 1.
-    pub(crate) number: u64,
-    /// The first command whose reply the process doesn't have yet.
-    pub(crate) awaited: u64,
-    /// `None` if the command was withdrawn.
-    pub(crate) payload: Option<Bytes>,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) term: Term,
@@ -46,7 +34,7 @@ impl Entry {
     /// Returns roughly how many bytes of memory the entry takes.
     pub(crate) fn size(&self) -> usize {
         let payload = match &self.kind {
-            EntryKind::Command(command) => command.payload.as_ref().map_or(0, Bytes::len),
+            EntryKind::Commands(batch) => batch.payloads.len(),
             EntryKind::Replicas(_) => 0,
         };
         128 + payload
@@ -55,7 +43,7 @@ impl Entry {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EntryKind {
-    Command(Command),
+    Commands(Batch),
     /// These are the replicas from this entry on. Each term begins with one.
     Replicas(BTreeSet<u32>),
 }
@@ -171,7 +159,7 @@ impl Log {
     pub(crate) fn past_replicas(&self) -> BTreeSet<u32> {
         let changes = self.entries.iter().filter_map(|entry| match &entry.kind {
             EntryKind::Replicas(replicas) => Some(replicas),
-            EntryKind::Command(_) => None,
+            EntryKind::Commands(_) => None,
         });
         let all = changes.chain([&self.base.replicas]);
         all.flatten().copied().collect()
@@ -212,7 +200,7 @@ impl Log {
 fn latest<'a>(entries: impl DoubleEndedIterator<Item = &'a Entry>) -> Option<&'a BTreeSet<u32>> {
     entries.rev().find_map(|entry| match &entry.kind {
         EntryKind::Replicas(replicas) => Some(replicas),
-        EntryKind::Command(_) => None,
+        EntryKind::Commands(_) => None,
     })
 }
 

@@ -5,13 +5,14 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::log::{Command, Entry, Position, Snapshot, Term};
+use crate::batch::Batch;
+use crate::log::{Entry, Position, Snapshot, Term};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
     Hello(Hello),
     Proposal(Proposal),
-    Commands(Vec<Command>),
+    Commands(Batch),
     /// The sender follows no earlier term than this one.
     Promised {
         term: Term,

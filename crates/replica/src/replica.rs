@@ -2,15 +2,15 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use bytes::Bytes;
-
+use crate::batch::{self, Batch};
 use crate::following::{Ballot, Following};
 use crate::lease::Leases;
-use crate::log::{Change, Command, Entry, EntryKind, Log, Record, Term};
+use crate::log::{Change, Entry, EntryKind, Log, Record, Term};
 use crate::message::{Hello, Message};
 use crate::sessions::Sessions;
 use crate::{Config, State};
@@ -101,12 +101,12 @@ pub struct Replica<S> {
     /// Number of the last command of this process.
     pub(crate) last_command: u64,
     /// Uncommitted commands of this process. `None` if withdrawn.
-    pub(crate) pending: BTreeMap<u64, Option<Bytes>>,
+    pub(crate) pending: BTreeMap<u64, Option<Vec<u8>>>,
     /// Number of the last command that was sent.
     pub(crate) sent: u64,
-    /// Commands for the next message, and the total length of their payloads.
-    commands: Vec<Command>,
-    bytes: usize,
+    /// The next batch: the number of its first command, and the payloads.
+    first: u64,
+    payloads: Vec<u8>,
     /// Reads that wait for a barrier.
     pub(crate) reads: Vec<u64>,
     pub(crate) barriers: u64,
@@ -152,8 +152,8 @@ impl<S: State> Replica<S> {
             last_command: 0,
             pending: BTreeMap::new(),
             sent: 0,
-            commands: Vec::new(),
-            bytes: 0,
+            first: 0,
+            payloads: Vec::new(),
             reads: Vec::new(),
             barriers: 0,
             saves: VecDeque::new(),
@@ -189,7 +189,7 @@ impl<S: State> Replica<S> {
     /// membership, but applied only once.
     pub fn command(&mut self, payload: Vec<u8>) -> u64 {
         self.last_command += 1;
-        self.pending.insert(self.last_command, Some(payload.into()));
+        self.pending.insert(self.last_command, Some(payload));
         if matches!(self.phase, Phase::Following(_)) {
             self.send_command(self.last_command);
         }
@@ -217,8 +217,7 @@ impl<S: State> Replica<S> {
         }
         self.leases.end();
         // They are resent in the next term.
-        self.commands.clear();
-        self.bytes = 0;
+        self.payloads.clear();
         self.serve(false);
     }
 
@@ -277,7 +276,7 @@ impl<S: State> Replica<S> {
         match Message::from_bytes(message) {
             Some(Message::Hello(hello)) => self.on_hello(now, from, hello),
             Some(Message::Proposal(proposal)) => self.on_proposal(now, proposal),
-            Some(Message::Commands(commands)) => self.on_commands(commands),
+            Some(Message::Commands(batch)) => self.on_commands(batch),
             Some(Message::Promised { term, initialized }) => {
                 self.on_promised(from, term, initialized);
             }
@@ -318,14 +317,10 @@ impl<S: State> Replica<S> {
         self.report_stored();
     }
 
-    fn on_commands(&mut self, commands: Vec<Command>) {
+    fn on_commands(&mut self, batch: Batch) {
         if let Phase::Following(following) = &self.phase {
-            let term = following.term;
-            let entry = |command| Entry {
-                term,
-                kind: EntryKind::Command(command),
-            };
-            self.save(Change::Append(commands.into_iter().map(entry).collect()));
+            let (term, kind) = (following.term, EntryKind::Commands(batch));
+            self.save(Change::Append(vec![Entry { term, kind }]));
         }
     }
 
@@ -379,15 +374,19 @@ impl<S: State> Replica<S> {
             };
             self.applied += 1;
             self.applied_bytes += entry.size();
-            if let EntryKind::Command(command) = &entry.kind {
-                self.sessions.apply(command, &mut self.state);
+            if let EntryKind::Commands(batch) = &entry.kind {
+                for command in batch.commands() {
+                    self.sessions.apply(&command, &mut self.state);
+                }
             }
         }
         self.answer();
         // Waiting until the entries outweigh the last snapshot keeps the cost per command constant, however large the state is.
         if self.applied_bytes > self.config.log_bytes.max(self.log.base.state.len()) {
-            let state = postcard::to_allocvec(&(&self.sessions, Bytes::from(self.state.save())));
-            let mut state = state.expect("serialization to a vector never fails");
+            // The state may be large, so it stays in its buffer.
+            let mut state = self.state.save();
+            let head = postcard::to_allocvec(&(&self.sessions, state.len()));
+            state.splice(..0, head.expect("serialization to a vector never fails"));
             state.shrink_to_fit();
             self.log.compact(self.applied, state.into());
             self.applied_bytes = 0;
@@ -422,20 +421,15 @@ impl<S: State> Replica<S> {
         Ok(())
     }
 
+    /// Adds a command to the next batch. It must follow the last one there.
     pub(crate) fn send_command(&mut self, number: u64) {
-        let awaited = self.pending.keys().next().copied();
         if let Some(payload) = self.pending.get(&number) {
-            let command = Command {
-                node: self.config.me,
-                incarnation: self.incarnation,
-                number,
-                awaited: awaited.unwrap_or(number),
-                payload: payload.clone(),
-            };
+            if self.payloads.is_empty() {
+                self.first = number;
+            }
+            batch::push(&mut self.payloads, payload.as_deref());
             self.sent = self.sent.max(number);
-            self.bytes += payload.as_ref().map_or(0, Bytes::len);
-            self.commands.push(command);
-            if self.bytes > MESSAGE_BYTES {
+            if self.payloads.len() > MESSAGE_BYTES {
                 self.send_commands();
             }
         }
@@ -443,10 +437,15 @@ impl<S: State> Replica<S> {
 
     /// Sends the commands issued since the last message.
     fn send_commands(&mut self) {
-        if !self.commands.is_empty() {
-            self.bytes = 0;
-            let commands = core::mem::take(&mut self.commands);
-            self.send(&Message::Commands(commands));
+        if !self.payloads.is_empty() {
+            let batch = Batch {
+                node: self.config.me,
+                incarnation: self.incarnation,
+                first: self.first,
+                awaited: self.pending.keys().next().copied().unwrap_or(self.first),
+                payloads: core::mem::take(&mut self.payloads).into(),
+            };
+            self.send(&Message::Commands(batch));
         }
     }
 

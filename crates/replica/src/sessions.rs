@@ -1,12 +1,12 @@
 //! Applies each command once, however often it was sent, and keeps its reply until the process has it.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use crate::State;
-use crate::log::Command;
+use crate::batch::Command;
 
 /// The current process of each node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,8 +17,8 @@ struct Session {
     incarnation: u64,
     /// Number of the last command that was applied.
     last: u64,
-    /// Replies that the process may not have yet.
-    answers: BTreeMap<u64, Vec<u8>>,
+    /// Replies that the process may not have yet, in the order of their numbers.
+    answers: VecDeque<(u64, Vec<u8>)>,
 }
 
 impl Sessions {
@@ -36,14 +36,14 @@ impl Sessions {
             return;
         }
         session.last = command.number;
-        while let Some(oldest) = session.answers.first_entry()
-            && *oldest.key() < command.awaited
+        while let Some((oldest, _)) = session.answers.front()
+            && *oldest < command.awaited
         {
-            oldest.remove();
+            session.answers.pop_front();
         }
-        if let Some(payload) = &command.payload {
+        if let Some(payload) = command.payload {
             let answer = state.apply(payload);
-            session.answers.insert(command.number, answer);
+            session.answers.push_back((command.number, answer));
         }
     }
 
@@ -53,7 +53,8 @@ impl Sessions {
             .0
             .get(&node)
             .filter(|session| session.incarnation == incarnation)?;
-        session.answers.get(&number)
+        let at = session.answers.binary_search_by_key(&number, |it| it.0);
+        Some(&session.answers[at.ok()?].1)
     }
 
     /// Returns the number of a process's last applied command.
@@ -94,7 +95,7 @@ mod tests {
                 incarnation,
                 number,
                 awaited,
-                payload: Some(vec![1].into()),
+                payload: Some(&[1]),
             };
             sessions.apply(&command, &mut sum);
             (sum, sessions.0[&node].answers.len())

@@ -213,6 +213,7 @@ impl World {
         self.requests += 1;
         let (request, known) = (self.requests, self.known);
         let now = self.clock(at);
+        let has_company = self.random(4) == 0;
         let host = &mut self.hosts[at];
         let Some(replica) = &mut host.replica else {
             return;
@@ -223,6 +224,10 @@ impl World {
         } else {
             let number = replica.command(request.to_le_bytes().to_vec());
             host.commands.insert(number, known);
+            if has_company {
+                // The next command shares this one's batch.
+                return self.request(at, false);
+            }
         }
         self.handle_outputs(at);
         self.from_leases += usize::from(is_read && !self.hosts[at].reads.contains_key(&request));

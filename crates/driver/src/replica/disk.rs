@@ -35,17 +35,15 @@ pub(super) struct Disk {
     end: Option<u64>,
 }
 
-/// Returns the records of the first batch and its length; `None` if it is incomplete or damaged.
-fn batch(bytes: &[u8]) -> Option<(Vec<Record>, usize)> {
+/// Returns the encoded records of the first batch and its length; `None` if it is incomplete or damaged.
+fn batch(bytes: &[u8]) -> Option<(&[u8], usize)> {
     let head: &[u8; HEADER_LEN] = bytes.first_chunk()?;
     let (magic, numbers) = head.split_first_chunk::<8>()?;
     let (numbers, _) = numbers.as_chunks::<8>();
     let [len, sum] = [0, 1].map(|at| numbers.get(at).map(|it| u64::from_le_bytes(*it)));
     let end = HEADER_LEN.checked_add(usize::try_from(len?).ok()?)?;
     let content = bytes.get(HEADER_LEN..end)?;
-    let records =
-        (magic == MAGIC && xxh3_64(content) == sum?).then(|| postcard::from_bytes(content));
-    Some((records?.ok()?, end))
+    (magic == MAGIC && xxh3_64(content) == sum?).then_some((content, end))
 }
 
 fn encode(records: &[Record]) -> Vec<u8> {
@@ -63,7 +61,11 @@ fn encode(records: &[Record]) -> Vec<u8> {
 /// damage: it was never acknowledged.
 fn read(bytes: &[u8]) -> Option<(Log, usize)> {
     let (mut log, mut at) = (Log::default(), 0);
-    while let Some((records, len)) = batch(&bytes[at..]) {
+    while let Some((content, len)) = batch(&bytes[at..]) {
+        // A complete batch in another format may have been acknowledged.
+        let Ok((records, [])) = postcard::take_from_bytes::<Vec<Record>>(content) else {
+            return None;
+        };
         for record in records {
             log.replay(record);
         }
@@ -215,6 +217,16 @@ mod tests {
             changed[at] ^= 4;
             assert_eq!(read(&changed), None, "byte {at}");
         }
+    }
+
+    #[test]
+    fn a_last_batch_in_another_format_is_damage() {
+        let content = [1, 99];
+        let numbers = [2, xxh3_64(&content)].map(u64::to_le_bytes);
+        assert_eq!(
+            read(&[MAGIC, numbers.as_flattened(), &content].concat()),
+            None
+        );
     }
 
     #[test]

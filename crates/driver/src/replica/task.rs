@@ -24,7 +24,7 @@ const PID: u32 = 0x7270;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies a caller's command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Ticket(u64);
 
 impl Ticket {
@@ -107,8 +107,7 @@ struct Task<S: State> {
     records: Vec<Record>,
     last: u64,
     writing: Option<JoinHandle<Written>>,
-    /// The callers' commands: numbers by ticket, and callers by number.
-    numbers: BTreeMap<Ticket, u64>,
+    /// The callers by the numbers of their commands.
     callers: BTreeMap<u64, (Ticket, oneshot::Sender<Vec<u8>>)>,
     /// Pending reads by number, and the last number.
     reads: BTreeMap<u64, Query<S>>,
@@ -180,7 +179,6 @@ pub(super) async fn start<S: State>(
         records: Vec::new(),
         last: 0,
         writing: None,
-        numbers: BTreeMap::new(),
         callers: BTreeMap::new(),
         reads: BTreeMap::new(),
         last_read: 0,
@@ -322,11 +320,12 @@ impl<S: State> Task<S> {
                 reply,
             } => {
                 let number = self.replica.command(command);
-                self.numbers.insert(ticket, number);
                 self.callers.insert(number, (ticket, reply));
             }
             ReplicaRequest::Withdraw { ticket, withdrawn } => {
-                let number = self.numbers.remove(&ticket);
+                // The oldest times out first, so the search is short.
+                let caller = self.callers.iter().find(|(_, caller)| caller.0 == ticket);
+                let number = caller.map(|(number, _)| *number);
                 let is_unsent = number.is_some_and(|number| {
                     self.callers.remove(&number);
                     self.replica.withdraw(number)
@@ -372,8 +371,7 @@ impl<S: State> Task<S> {
                     self.last = id;
                 }
                 Output::Answer { number, reply } => {
-                    if let Some((ticket, caller)) = self.callers.remove(&number) {
-                        self.numbers.remove(&ticket);
+                    if let Some((_, caller)) = self.callers.remove(&number) {
                         // The caller may be gone.
                         let _ = caller.send(reply);
                     }

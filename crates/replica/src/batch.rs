@@ -1,0 +1,85 @@
+//! Commands that are sent, stored and committed together. They stay encoded until they are applied.
+
+use alloc::vec::Vec;
+use core::mem::take;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+/// A client's command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Command<'a> {
+    /// The client process: its node and a random number.
+    pub(crate) node: u32,
+    pub(crate) incarnation: u64,
+    /// Number of the command within the process, from 1.
+    pub(crate) number: u64,
+    /// The first command whose reply the process doesn't have yet.
+    pub(crate) awaited: u64,
+    /// `None` if the command was withdrawn.
+    pub(crate) payload: Option<&'a [u8]>,
+}
+
+/// Consecutive commands of one process.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Batch {
+    pub(crate) node: u32,
+    pub(crate) incarnation: u64,
+    /// Number of the first command.
+    pub(crate) first: u64,
+    pub(crate) awaited: u64,
+    /// The payloads, as [`push`] encodes them.
+    pub(crate) payloads: Bytes,
+}
+
+/// Appends a payload to those of a batch.
+pub(crate) fn push(payloads: &mut Vec<u8>, payload: Option<&[u8]>) {
+    // Unlike a slice, which goes byte by byte, this is one copy.
+    let len = payload.map(<[u8]>::len);
+    let pushed = postcard::to_extend(&len, take(payloads));
+    *payloads = pushed.expect("serialization to a vector never fails");
+    payloads.extend_from_slice(payload.unwrap_or_default());
+}
+
+impl Batch {
+    /// Returns the commands, up to the first that is malformed.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = Command<'_>> {
+        let mut rest = &self.payloads[..];
+        (self.first..u64::MAX).map_while(move |number| {
+            let payload;
+            (payload, rest) = postcard::take_from_bytes(rest).ok()?;
+            Some(Command {
+                node: self.node,
+                incarnation: self.incarnation,
+                number,
+                awaited: self.awaited,
+                payload,
+            })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_batch_has_its_whole_commands_in_order() {
+        let all = [Some(&[1; 200][..]), None, Some(&[]), Some(&[2, 3])];
+        let mut payloads = Vec::new();
+        for payload in all {
+            push(&mut payloads, payload);
+        }
+        for (missing, whole) in [(0, 4), (1, 3)] {
+            let batch = Batch {
+                node: 1,
+                incarnation: 2,
+                first: 7,
+                awaited: 5,
+                payloads: Bytes::copy_from_slice(&payloads[..payloads.len() - missing]),
+            };
+            let commands = batch.commands().map(|it| (it.number, it.payload));
+            assert!(commands.eq((7..).zip(all).take(whole)));
+        }
+    }
+}
