@@ -2,13 +2,20 @@
 """Compares a replicated map of ringwright with etcd: writes and reads of many clients and of one, the loss of a node, and memory.
 
   cargo xtask replicas [--clients N] [--seconds N] [--repeats N] [--docs]
+  cargo xtask replicas --faults MINUTES [--seed N] [--sabotage lose|twice]
 
 Three nodes each, on loopback addresses of this machine and on the disk of the temporary directory; every write is stored by a majority
 before it is acknowledged. Ringwright is `crates/driver/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. Both have the
-same clients (`load`), in turn. --docs updates docs/PERFORMANCE.md.
+same clients (`load`), in turn. Beside them: a server that answers without storing anything, and ringwright and openraft with their callers
+in one process. --docs updates docs/PERFORMANCE.md.
+
+--faults runs the map on three hosts of `.ci/hosts` under random kills, pauses, cuts and power-offs, and checks that every acknowledged
+command is there, once. It needs root. --sabotage loses or repeats commands on purpose, so the run must fail.
 """
 
 import argparse
+import os
+import random
 import re
 import shutil
 import statistics
@@ -18,7 +25,11 @@ import tempfile
 import time
 from pathlib import Path
 
+sys.dont_write_bytecode = True
+import faults
+
 ROOT = Path(__file__).resolve().parent.parent.parent
+PROGRAMS = ROOT / "target/load/release"
 NODES = (1, 2, 3)
 KEYS = 100_000
 
@@ -34,11 +45,12 @@ class Store:
         self.name, self.port = name, port
         self.log = open(directory / f"{name}.log", "w")
         self.nodes = {node: subprocess.Popen(words, stdout=self.log, stderr=self.log) for node, words in commands.items()}
+        time.sleep(0.2)
         self.until_answered()
 
     def load(self, clients, seconds, what, only=NODES):
         addresses = ",".join(f"{address(node)}:{self.port}" for node in only)
-        words = [LOAD / "release/load", self.name, addresses, str(clients), str(seconds), what]
+        words = [PROGRAMS / "load", self.name, addresses, str(clients), str(seconds), what]
         return subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True).stdout.split()
 
     def until_answered(self):
@@ -70,12 +82,12 @@ class Store:
         """Kills the leader. Returns the longest time without an acknowledged write in ms."""
         lost = self.leader()
         reader = f"{address(lost)}:{self.port}"
-        reads = subprocess.Popen([LOAD / "release/load", self.name, reader, "1", "3", "get"], stdout=self.log, stderr=self.log)
+        reads = subprocess.Popen([PROGRAMS / "load", self.name, reader, "1", "3", "get"], stdout=self.log, stderr=self.log)
         other = next(node for node in NODES if node != lost)
-        words = [LOAD / "release/load", self.name, f"{address(other)}:{self.port}", "1", "6", "gap"]
+        words = [PROGRAMS / "load", self.name, f"{address(other)}:{self.port}", "1", "6", "gap"]
         writes = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
         time.sleep(2)
-        self.nodes.pop(lost).kill()
+        self.nodes[lost].kill()
         gap = writes.communicate()[0]
         reads.wait()
         return float(gap)
@@ -87,7 +99,7 @@ class Store:
 
 
 def ringwright(directory):
-    program = ROOT / "target/release/examples/map"
+    program = PROGRAMS / "map"
     peers = ",".join(map(address, NODES))
     return Store(directory, "map", 7000, {node: [program, str(node), peers, directory / f"map{node}"] for node in NODES})
 
@@ -103,57 +115,94 @@ def etcd(directory):
     return Store(directory, "etcd", 2379, commands)
 
 
-def measure(start, options):
-    with tempfile.TemporaryDirectory(prefix="replicas-") as directory:
-        store = start(Path(directory))
-        try:
-            # Each key is written before it is read.
-            store.load(1, 1, "fill")
-            memory = store.memory()
-            writes, reads = (store.load(options.clients, options.seconds, what) for what in ("set", "get"))
-            write, read = (store.load(1, options.seconds, what) for what in ("set", "get"))
-            return {
-                "writes/s": float(writes[0]),
-                "reads/s": float(reads[0]),
-                "one client's write, ms": float(write[1]) / 1000,
-                "one client's read, ms": float(read[1]) / 1000,
-                f"memory with {KEYS} keys, MB": memory,
-                "leader killed: no write for, ms": store.lose_leader(),
-            }
-        finally:
-            store.end()
+def bare(directory):
+    return Store(directory, "map", 7000, {node: [PROGRAMS / "bare", f"{address(node)}:7000"] for node in NODES})
+
+
+def figures(writes, reads, write, read):
+    return {
+        "writes/s": float(writes[0]),
+        "reads/s": float(reads[0]),
+        "one client's write, ms": float(write[1]) / 1000,
+        "one client's read, ms": float(read[1]) / 1000,
+    }
+
+
+def over_tcp(start, directory, options):
+    store = start(directory)
+    try:
+        # Each key is written before it is read.
+        store.load(1, 1, "fill")
+        memory = store.memory()
+        results = figures(*(store.load(clients, options.seconds, what) for clients in (options.clients, 1) for what in ("set", "get")))
+        if start != bare:
+            results[f"memory with {KEYS} keys, MB"] = memory
+            results["leader killed: no write for, ms"] = store.lose_leader()
+        return results
+    finally:
+        store.end()
+
+
+def inside(program, options, *more):
+    words = [PROGRAMS / program, str(options.clients), str(options.seconds), *more]
+    lines = subprocess.run(words, check=True, stdout=subprocess.PIPE, text=True).stdout.splitlines()
+    return figures(*map(str.split, lines))
+
+
+# The columns: their headings, and how they are measured.
+COLUMNS = {
+    ("over TCP", "ringwright"): lambda directory, options: over_tcp(ringwright, directory, options),
+    ("", "etcd"): lambda directory, options: over_tcp(etcd, directory, options),
+    ("", "no store"): lambda directory, options: over_tcp(bare, directory, options),
+    ("in-process", "ringwright"): lambda directory, options: inside("inside", options, directory),
+    ("no disk", "ringwright"): lambda _, options: inside("inside", options),
+    ("no disk", "openraft"): lambda _, options: inside("inside-openraft", options),
+}
+
+
+def sync_time():
+    """Returns the median time of a small write with fdatasync in ms, while nothing else uses the disk."""
+    with tempfile.TemporaryFile(buffering=0) as file:
+        file.write(bytes(1 << 16))
+        os.fsync(file.fileno())
+        times = []
+        for number in range(500):
+            begun = time.perf_counter()
+            os.pwrite(file.fileno(), b"x" * 100, number * 100)
+            os.fdatasync(file.fileno())
+            times.append(time.perf_counter() - begun)
+    return statistics.median(times) * 1000
 
 
 def table(results, options):
-    yield f"{options.clients} clients over TCP; medians of {options.repeats}"
-    yield f"{'':34} {'ringwright':>11} {'etcd':>9} {'ratio':>7}"
-    for name in results["ringwright"][0]:
-        ours, theirs = (statistics.median(run[name] for run in results[system]) for system in ("ringwright", "etcd"))
+    def line(name, cells):
+        return (f"{name:31}" + "".join(f"{cell:>{width}}" for cell, width in zip(cells, (12, 8, 7, 10, 13, 12, 10)))).rstrip()
+
+    def number(value):
+        return "" if value is None else f"{value:.{0 if value >= 10 else 2 if value >= 0.1 else 3}f}"
+
+    yield f"{options.clients} clients; medians of {options.repeats}; one fdatasync takes {sync_time():.2f} ms"
+    for headings, ratio in zip(zip(*COLUMNS), ("", "ratio")):
+        yield line("", [*headings[:2], ratio, *headings[2:]])
+    for name in results[0][0]:
+        ours, theirs, *others = (statistics.median(run[name] for run in runs) if name in runs[0] else None for runs in results)
         ratio = ours / theirs if name.endswith("/s") else theirs / ours
-        digits = 0 if ours >= 100 else 2
-        yield f"{name:34} {ours:>11.{digits}f} {theirs:>9.{digits}f} {ratio:>7.1f}"
+        yield line(name, [number(ours), number(theirs), f"{ratio:.1f}", *map(number, others)])
 
 
-def main():
-    global LOAD
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--clients", type=int, default=500)
-    parser.add_argument("--seconds", type=float, default=5)
-    parser.add_argument("--repeats", type=int, default=3)
-    parser.add_argument("--docs", action="store_true")
-    options = parser.parse_args()
-    if not shutil.which("etcd") or not shutil.which("etcdctl"):
-        sys.exit("needs Debian's etcd-server and etcd-client")
-    LOAD = ROOT / "target/load"
-    build = ["cargo", "build", "--release", "--quiet"]
-    subprocess.run([*build, "--locked", "-p", "ringwright", "--example", "map"], cwd=ROOT, check=True)
+def build(*selection):
     manifest = ROOT / "xtask/replicas/load/Cargo.toml"
-    subprocess.run([*build, "--manifest-path", manifest, "--target-dir", LOAD], check=True)
-    results = {"ringwright": [], "etcd": []}
+    words = ["cargo", "build", "--release", "--quiet", "--manifest-path", manifest, "--target-dir", PROGRAMS.parent, *selection]
+    subprocess.run(words, check=True)
+
+
+def compare(options):
+    results = [[] for _ in COLUMNS]
     for number in range(options.repeats):
-        for name, start in (("ringwright", ringwright), ("etcd", etcd)):
-            results[name].append(measure(start, options))
-            print(f"{number + 1}/{options.repeats} {name}", file=sys.stderr, flush=True)
+        for runs, (headings, measure) in zip(results, COLUMNS.items()):
+            with tempfile.TemporaryDirectory(prefix="replicas-") as directory:
+                runs.append(measure(Path(directory), options))
+            print(f"{number + 1}/{options.repeats}", *filter(None, headings), *runs[-1].values(), file=sys.stderr, flush=True)
     output = "\n".join(table(results, options)) + "\n"
     print(output, end="")
     if options.docs:
@@ -163,4 +212,30 @@ def main():
         document.write_text(text)
 
 
-main()
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--clients", type=int, default=500)
+    parser.add_argument("--seconds", type=float, default=1.5)
+    parser.add_argument("--repeats", type=int, default=3)
+    parser.add_argument("--docs", action="store_true")
+    parser.add_argument("--faults", type=float, metavar="MINUTES")
+    parser.add_argument("--seed", type=int, default=random.randrange(1_000_000))
+    parser.add_argument("--sabotage", choices=("lose", "twice"))
+    parser.add_argument("--no-build", action="store_true", help="use the programs of the last build")
+    options = parser.parse_args()
+    if options.faults is not None:
+        if os.geteuid() != 0:
+            sys.exit("--faults needs root")
+        if not options.no_build:
+            build("--bin", "map")
+        sys.exit(faults.run(PROGRAMS / "map", options.faults, options.seed, options.sabotage))
+    if not shutil.which("etcd") or not shutil.which("etcdctl"):
+        sys.exit("needs Debian's etcd-server and etcd-client")
+    if not options.no_build:
+        build()
+        build("--package", "inside-openraft")
+    compare(options)
+
+
+if __name__ == "__main__":
+    main()

@@ -57,7 +57,7 @@ const TASKS: [(&str, &str); 17] = [
     ),
     (
         "replicas",
-        "a replicated map, compared with etcd; --docs updates docs/PERFORMANCE.md",
+        "a replicated map, compared with etcd (--docs updates docs/PERFORMANCE.md), or under faults (--faults MINUTES)",
     ),
     (
         "steady",
@@ -66,7 +66,7 @@ const TASKS: [(&str, &str); 17] = [
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 13] = [
+const LONG: [&str; 14] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
@@ -80,6 +80,7 @@ const LONG: [&str; 13] = [
     "python3 xtask/faults --minutes 60",
     "python3 xtask/faults --minutes 60 --transport knet",
     "python3 xtask/faults --minutes 60 --transport knet --pacemaker",
+    "python3 xtask/replicas --faults 60",
 ];
 
 fn main() -> ExitCode {

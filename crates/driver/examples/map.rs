@@ -1,9 +1,10 @@
 //! A map that is the same on every node and survives the loss of a minority, served over TCP.
 //!
 //! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` is node 1 of three, and serves port 7000 of its address. There,
-//! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `watch KEY`.
+//! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `watch KEY`. The answer to `set` counts the changes so far.
+#![expect(clippy::disallowed_types, reason = "nothing uses the keys' order")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
 use std::net::IpAddr;
 
@@ -14,33 +15,33 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
 #[derive(Default, Serialize, Deserialize)]
-struct Map(BTreeMap<String, String>);
+struct Map(HashMap<String, String>, u64);
 
 impl State for Map {
     /// A key and its new value.
     type Command = (String, String);
-    type Reply = ();
+    type Reply = u64;
 
-    fn apply(&mut self, (key, value): Self::Command) {
+    fn apply(&mut self, (key, value): Self::Command) -> u64 {
         self.0.insert(key, value);
+        self.1 += 1;
+        self.1
     }
 }
 
 async fn get(map: &Replica<Map>, key: &str) -> Result<String, ApplyError> {
     let key = key.to_owned();
-    map.read(move |map| map.0.get(&key).cloned().unwrap_or_default())
-        .await
+    let value = map.read(move |map| map.0.get(&key).cloned());
+    Ok(value.await?.unwrap_or_default())
 }
 
 async fn serve(map: Replica<Map>, client: TcpStream) -> std::io::Result<()> {
     let (reader, mut writer) = client.into_split();
     let mut lines = BufReader::new(reader).lines();
+    let stored = |revision| format!("stored {revision}");
     while let Some(line) = lines.next_line().await? {
         let answer = match *line.splitn(3, ' ').collect::<Vec<_>>() {
-            ["set", key, value] => {
-                let set = map.apply((key.into(), value.into())).await;
-                set.map(|()| "stored".into())
-            }
+            ["set", key, value] => map.apply((key.into(), value.into())).await.map(stored),
             ["get", key] => get(&map, key).await,
             ["watch", key] => {
                 let (mut changes, mut before) = (map.watch(), None);

@@ -4,18 +4,14 @@
 //! and the 99th percentile of the time to an answer in microseconds. With `gap`, a write starts every 10 ms regardless of
 //! the others; prints the longest time without an acknowledged one in milliseconds.
 
-use std::error::Error;
+mod measure;
+
 use std::time::{Duration, Instant};
 
 use h2::client::SendRequest;
+use measure::{Ask, Failure, VALUE};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-
-type Failure = Box<dyn Error + Send + Sync>;
-
-/// Number of different keys.
-const KEYS: u64 = 100_000;
-const VALUE: &str = "abcdefghijklmnopqrstuvwxyz012345";
 
 enum Client {
     Map(BufReader<TcpStream>),
@@ -38,9 +34,11 @@ impl Client {
             format!("http://{address}/etcdserverpb.KV/"),
         ))
     }
+}
 
+impl Ask for Client {
     async fn ask(&mut self, key: u64, writes: bool) -> Result<(), Failure> {
-        let key = format!("key{key:08}");
+        let key = measure::name(key);
         match self {
             Self::Map(stream) => {
                 let line = if writes {
@@ -51,8 +49,7 @@ impl Client {
                 stream.get_mut().write_all(line.as_bytes()).await?;
                 let mut answer = String::new();
                 stream.read_line(&mut answer).await?;
-                let expected = if writes { "stored" } else { VALUE };
-                if answer.trim_end() == expected {
+                if answer.starts_with(if writes { "stored " } else { VALUE }) {
                     Ok(())
                 } else {
                     Err(answer.into())
@@ -95,66 +92,12 @@ impl Client {
     }
 }
 
-fn next(random: &mut u64) -> u64 {
-    *random ^= *random << 13;
-    *random ^= *random >> 7;
-    *random ^= *random << 17;
-    *random % KEYS
-}
-
-async fn load(
-    kind: &str,
-    addresses: &[&str],
-    clients: usize,
-    time: Duration,
-    writes: bool,
-) -> Result<(), Failure> {
-    let mut running = Vec::new();
-    let begin = Instant::now() + Duration::from_secs(1);
-    for (number, address) in addresses.iter().cycle().take(clients).enumerate() {
-        let mut client = Client::connect(kind, address).await?;
-        running.push(tokio::spawn(async move {
-            let (mut random, mut times) = (number as u64 * 2654435761 + 1, Vec::new());
-            tokio::time::sleep_until(begin.into()).await;
-            while begin.elapsed() < time {
-                let asked = Instant::now();
-                client.ask(next(&mut random), writes).await?;
-                times.push(asked.elapsed().as_micros());
-            }
-            Ok::<_, Failure>(times)
-        }));
+async fn connect(kind: &str, addresses: &[&str], count: usize) -> Result<Vec<Client>, Failure> {
+    let mut clients = Vec::new();
+    for address in addresses.iter().cycle().take(count) {
+        clients.push(Client::connect(kind, address).await?);
     }
-    let mut times = Vec::new();
-    for client in running {
-        times.extend(client.await??);
-    }
-    times.sort_unstable();
-    let at = |share: usize| times[(times.len() - 1) * share / 100];
-    println!(
-        "{:.0} {} {}",
-        times.len() as f64 / time.as_secs_f64(),
-        at(50),
-        at(99)
-    );
-    Ok(())
-}
-
-/// Writes all keys.
-async fn fill(kind: &str, addresses: &[&str]) -> Result<(), Failure> {
-    let mut running = Vec::new();
-    for part in 0..200 {
-        let mut client = Client::connect(kind, addresses[part as usize % addresses.len()]).await?;
-        running.push(tokio::spawn(async move {
-            for key in (part..KEYS).step_by(200) {
-                client.ask(key, true).await?;
-            }
-            Ok::<_, Failure>(())
-        }));
-    }
-    for client in running {
-        client.await??;
-    }
-    Ok(())
+    Ok(clients)
 }
 
 async fn gap(kind: &str, address: &str, time: Duration) -> Result<(), Failure> {
@@ -187,7 +130,10 @@ async fn main() -> Result<(), Failure> {
     let time = Duration::from_secs_f64(seconds.parse()?);
     match &**what {
         "gap" => gap(kind, addresses[0], time).await,
-        "fill" => fill(kind, &addresses).await,
-        what => load(kind, &addresses, clients.parse()?, time, what == "set").await,
+        "fill" => measure::fill(connect(kind, &addresses, 200).await?).await,
+        what => {
+            let clients = connect(kind, &addresses, clients.parse()?).await?;
+            measure::load(clients, time, what == "set").await
+        }
     }
 }
