@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::hosts::{Kind, Lab, ringwright_node};
+use crate::hosts::{Kind, Lab, QUORUM_PLAIN, ringwright_node};
 
 const LIBRARIES: [&str; 5] = ["cfg", "cmap", "cpg", "quorum", "votequorum"];
 
@@ -23,24 +23,38 @@ const TOOLS: [&[&str]; 11] = [
     &["corosync-cmapctl", "-g", "test.none"],
 ];
 
-/// Compiles a program that prints the results of a library's functions.
-fn compile(library: &str) -> PathBuf {
+const CPGTOOL: [&[&str]; 4] = [
+    &["corosync-cpgtool"],
+    &["corosync-cpgtool", "-e"],
+    &["corosync-cpgtool", "-n"],
+    &["corosync-cpgtool", "-d", ","],
+];
+
+/// Compiles a program of the directory `libraries`.
+fn compile(source: &str) -> PathBuf {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/libraries");
-    let name = format!("ringwright-{library}-{}", std::process::id());
+    let name = format!("ringwright-{source}-{}", std::process::id());
     let program = std::env::temp_dir().join(name);
     let compiled = Command::new("cc")
         .args(["-O1", "-Wall", "-Werror", "-o"])
         .arg(&program)
-        .arg(directory.join(library).with_extension("c"))
-        .arg(format!("-l{library}"))
+        .arg(directory.join(source).with_extension("c"))
+        .args(LIBRARIES.map(|library| format!("-l{library}")))
         .status();
     let compiled = compiled.is_ok_and(|status| status.success());
-    assert!(compiled, "a C compiler and lib{library}-dev are needed");
+    assert!(compiled, "a C compiler and corosync's headers are needed");
     program
 }
 
 fn printed_on(lab: &Lab, host: usize, command: &[&str]) -> String {
     let output = lab.exec(host, &[&["timeout", "20"], command].concat());
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Returns the output of a shell command that must succeed.
+fn run(lab: &Lab, host: usize, command: &str) -> String {
+    let output = lab.exec(host, &["timeout", "60", "sh", "-c", command]);
+    assert!(output.status.success(), "{command}: {output:?}");
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
@@ -54,30 +68,100 @@ fn printed(lab: &Lab, command: &[&str]) -> String {
     format!("{}\n{errors}{}", lines.join("\n"), output.status)
 }
 
-/// Returns the outputs of all commands on host 1 of a new cluster.
-fn outputs(kinds: &str, commands: &[Vec<&str>]) -> Vec<String> {
-    let lab = Lab::up(&format!("print{kinds}"), kinds);
-    lab.start_all();
+/// Returns what `corosync-cpgtool` prints in each of its formats, with three processes in two groups.
+fn group_lists(lab: &Lab, member: &str) -> Vec<String> {
+    let mut pids = Vec::new();
+    for (host, name, group) in [(1, "a", "one"), (2, "b", "one"), (3, "c", "t\two")] {
+        lab.must(&["start", &host.to_string(), name, member, group]);
+        let pid = std::fs::read_to_string(lab.dir(host).join(name).with_extension("pid"));
+        let pid = pid.unwrap().trim().to_owned();
+        lab.until(&format!("{name} has joined"), || {
+            let list = printed_on(lab, 1, &["corosync-cpgtool", "-d", ","]);
+            list.contains(&format!(",{pid},")).then_some(())
+        });
+        pids.push(pid);
+    }
+    let lists = CPGTOOL.map(|command| {
+        // The one difference: ringwright's own groups, whose members may follow on indented lines.
+        let mut is_ours = false;
+        let list = printed(lab, command);
+        let lines = list.lines().filter(|line| {
+            is_ours = line.starts_with("ringwright.") || (is_ours && line.starts_with('\t'));
+            !is_ours
+        });
+        let list = lines.collect::<Vec<_>>().join("\n");
+        pids.iter().fold(list, |list, pid| {
+            let list = list.replace(&format!("{pid:>10}\t"), "PID\t");
+            list.replace(&format!(",{pid},"), ",PID,")
+        })
+    });
+    lists.into()
+}
+
+/// Kills clients on host 1 at every system call, and waits until the daemon has released what they had.
+fn kill_clients(lab: &Lab, program: &str) {
+    let output = lab.exec(1, &["timeout", "120", program]);
+    assert!(output.status.success(), "{output:?}");
+    print!("{}", String::from_utf8_lossy(&output.stdout));
+    let descriptors = format!("/proc/{}/fd", lab.pid(1));
+    lab.until("no file of a client is left", || {
+        let open = std::fs::read_dir(&descriptors).unwrap().flatten();
+        let mut open = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
+        let files = std::fs::read_dir(lab.dir(1).join("shm")).unwrap();
+        (files.count() == 0 && !open.any(|file| file.starts_with("/dev/shm"))).then_some(())
+    });
+}
+
+/// Kills ringwright on host 1, and starts it with libqb's other transport. It must remove the files that it left.
+fn restart_with_sockets(lab: &Lab) {
+    let files = std::fs::read_dir(lab.dir(1).join("shm")).unwrap();
+    let old: Vec<_> = files.map(|file| file.unwrap().path()).collect();
+    assert!(!old.is_empty());
+    lab.must(&["stop", "2", "b"]);
+    lab.must(&["stop", "3", "c"]);
+    lab.stop(1, "KILL");
+    let conf = lab.conf(QUORUM_PLAIN);
+    let conf = conf.replace("system {", "system {\n qb_ipc_type: socket");
+    lab.configure(1, &conf);
+    lab.start(1);
     lab.until_quorum(&[1, 2, 3], true);
-    let outputs = commands.iter().map(|command| printed(&lab, command));
-    let outputs = outputs.collect();
-    lab.assert_healthy();
-    outputs
+    assert!(!old.iter().any(|file| file.exists()), "{old:?}");
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn tools_and_libraries_get_corosync_answers() {
     let programs = LIBRARIES.map(compile);
+    let helpers = ["member", "killed"].map(compile);
+    let [member, killed] = helpers.each_ref().map(|path| path.to_str().unwrap());
     let libraries = programs
         .iter()
         .map(|program| vec![program.to_str().unwrap()]);
-    let commands: Vec<_> = TOOLS
+    let mut commands: Vec<_> = TOOLS
         .iter()
         .map(|tool| tool.to_vec())
         .chain(libraries)
         .collect();
-    let [ours, theirs] = ["RCC", "CCC"].map(|kinds| outputs(kinds, &commands));
+    let [ours, theirs] = ["RCC", "CCC"].map(|kinds| {
+        let lab = Lab::up(&format!("print{kinds}"), kinds);
+        lab.start_all();
+        lab.until_quorum(&[1, 2, 3], true);
+        if lab.kind(1) == Kind::Ringwright {
+            // First, so that the comparison shows that they left no trace.
+            kill_clients(&lab, killed);
+        }
+        let outputs = commands.iter().map(|command| printed(&lab, command));
+        let mut outputs: Vec<_> = outputs.collect();
+        outputs.extend(group_lists(&lab, member));
+        lab.assert_healthy();
+        if lab.kind(1) == Kind::Ringwright {
+            restart_with_sockets(&lab);
+            let cpg = TOOLS.len() + LIBRARIES.iter().position(|name| *name == "cpg").unwrap();
+            assert_eq!(printed(&lab, &commands[cpg]), outputs[cpg]);
+        }
+        outputs
+    });
+    commands.extend(CPGTOOL.map(<[_]>::to_vec));
     let mut differences = String::new();
     for ((command, ours), theirs) in commands.iter().zip(&ours).zip(&theirs) {
         assert!(
@@ -96,20 +180,22 @@ fn tools_and_libraries_get_corosync_answers() {
         }
     }
     assert!(differences.is_empty(), "{differences}");
-    for program in programs {
+    for program in programs.iter().chain(&helpers) {
         std::fs::remove_file(program).unwrap();
     }
 }
 
+/// A quorum device on host 3 that has a vote for all nodes but one.
+const LAST_MAN: &str = " device {\n  model: net\n  net {\n   host: 192.168.56.4\n   algorithm: lms\n   tls: off\n  }\n }\n";
 /// A quorum device for two nodes, on host 3.
-const DEVICE: &str = " device {\n  model: net\n  votes: 1\n  net {\n   host: 192.168.56.4\n   algorithm: ffsplit\n   tls: off\n  }\n }\n";
+const FIFTY_FIFTY: &str = " device {\n  model: net\n  votes: 1\n  net {\n   host: 192.168.56.4\n   algorithm: ffsplit\n   tls: off\n  }\n }\n";
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_quorum_device_decides_between_two_nodes() {
+fn a_quorum_device_keeps_the_last_node_quorate() {
     let lab = Lab::up("device", "RRR");
     for host in [1, 2] {
-        lab.configure(host, &Lab::conf_of([1, 2], DEVICE));
+        lab.configure(host, &Lab::conf_of([1, 2], FIFTY_FIFTY));
         lab.start(host);
     }
     std::fs::create_dir_all(lab.dir(3).join("etc/qnetd")).unwrap();
@@ -131,6 +217,25 @@ fn a_quorum_device_decides_between_two_nodes() {
     lab.stop(2, "KILL");
     votes(1, "2");
     let left = lab.view(1).unwrap();
+    assert!(left.quorate, "{left:?}");
+
+    // With `lms`, even one of three nodes is enough, and it needn't be the lowest.
+    lab.must(&["stop", "1", "device"]);
+    lab.must(&["stop", "2", "device", "KILL"]);
+    lab.stop(1, "TERM");
+    for host in lab.hosts() {
+        lab.configure(host, &lab.conf(LAST_MAN));
+        lab.start(host);
+    }
+    lab.until_quorum(&[1, 2, 3], true);
+    for host in ["1", "2", "3"] {
+        lab.must(&["start", host, "device", "corosync-qdevice", "-f"]);
+    }
+    lab.hosts().for_each(|host| votes(host, "5"));
+    lab.stop(1, "KILL");
+    lab.stop(3, "KILL");
+    votes(2, "3");
+    let left = lab.view(2).unwrap();
     assert!(left.quorate, "{left:?}");
 }
 
@@ -166,7 +271,8 @@ fn monitoring_tools_work_with_ringwright() {
     lab.until("notifyd is running", || {
         log("notifyd.log").contains("now quorate").then_some(())
     });
-    lab.stop(3, "TERM");
+    let halted = lab.exec(3, &["corosync-cfgtool", "-H"]);
+    assert!(halted.status.success(), "{halted:?}");
     lab.until("notifyd reports the node that left", || {
         log("notifyd.log")
             .contains("ip:192.168.56.4 left")
@@ -181,6 +287,8 @@ fn monitoring_tools_work_with_ringwright() {
         let groups = printed_on(&lab, 1, &["corosync-cpgtool"]);
         groups.contains("sbd:cluster").then_some(())
     });
+    lab.exec(1, &["corosync-cfgtool", "-k", "2"]);
+    lab.until_ring(&[1]);
 }
 
 /// Pacemaker's initial configuration: an address, and a fence device that only pretends to work.
@@ -198,6 +306,8 @@ const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7"
 fn start_pacemaker(lab: &Lab, host: usize) {
     let file = lab.dir(host).join("pcmk/cib/cib.xml");
     std::fs::write(&file, CIB).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
+    // The checksum of an earlier run would make Pacemaker reject the file.
+    let _ = std::fs::remove_file(file.with_extension("xml.sig"));
     let owned = lab.exec(
         host,
         &[
@@ -220,6 +330,72 @@ fn until_placed(lab: &Lab, asked: usize, host: usize, online: &str) {
         let has_it = String::from_utf8_lossy(&addresses.stdout).contains("192.168.56.56/");
         (status.contains(&started) && status.contains(online) && has_it).then_some(())
     });
+}
+
+/// Checks that another host has the address: it refuses a connection, where silence would be a timeout.
+fn assert_answers(lab: &Lab, host: usize) {
+    let connect = [
+        "timeout",
+        "20",
+        "bash",
+        "-c",
+        "LC_ALL=C; : </dev/tcp/192.168.56.56/9",
+    ];
+    let output = lab.exec(host, &connect);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("Connection refused"), "{output:?}");
+}
+
+fn stop_pacemaker(lab: &Lab, host: usize) {
+    lab.must(&["stop", &host.to_string(), "pacemaker"]);
+    lab.until("Pacemaker has stopped", || {
+        let running = lab.exec(
+            host,
+            &[
+                "sh",
+                "-c",
+                "ip netns pids $(ip netns identify) | xargs ps -o comm= -p",
+            ],
+        );
+        let running = String::from_utf8_lossy(&running.stdout).into_owned();
+        (!running.contains("pacemaker")).then_some(())
+    });
+}
+
+/// Stops Pacemaker on a host, replaces the cluster daemon, and starts Pacemaker again. The address answers after each step.
+fn replace_daemon(lab: &Lab, host: usize, daemon: &[&str]) {
+    let number = host.to_string();
+    stop_pacemaker(lab, host);
+    assert_answers(lab, host);
+    lab.must(&["stop", &number, "daemon"]);
+    assert_answers(lab, host);
+    lab.must(&[&["start", number.as_str(), "daemon"], daemon].concat());
+    let others = lab.hosts().collect::<Vec<_>>();
+    lab.until("a ring", || {
+        let state = printed_on(lab, host, &["corosync-quorumtool", "-s"]);
+        let nodes = format!("Nodes:            {}\n", others.len());
+        state.contains(&nodes).then_some(())
+    });
+    assert_answers(lab, host);
+    lab.must(&["start", &number, "pacemaker", "pacemakerd", "-f"]);
+    lab.until("all nodes are online", || {
+        let status = printed_on(lab, host, &["crm_mon", "-1"]);
+        status.contains("Online: [ n1 n2 n3 ]").then_some(())
+    });
+}
+
+/// Changes the cluster with `pcs` and with `crm`, and sees each change with the other.
+fn use_pcs_and_crm(lab: &Lab) {
+    let shows = |host, command, text| {
+        let output = run(lab, host, command);
+        assert!(output.contains(text), "{command}: {output}");
+    };
+    run(lab, 1, "pcs resource create extra ocf:pacemaker:Dummy");
+    run(lab, 2, "crm resource move ClusterIP n2");
+    until_placed(lab, 1, 2, "Online: [ n1 n2 n3 ]");
+    shows(2, "crm status", "* extra\t(ocf:pacemaker:Dummy):");
+    shows(1, "pcs status", "IPaddr2):\t Started n2");
+    shows(1, "pcs quorum status", "Total votes:      3");
 }
 
 #[test]
@@ -249,42 +425,58 @@ fn pacemaker_runs_an_address_and_survives_the_daemon() {
     assert!(history.contains("n1"), "{history}");
     lab.start(1);
     until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
+    use_pcs_and_crm(&lab);
+    // The last host changes to ringwright; `matrix` changes all, in both directions.
+    replace_daemon(&lab, 3, &ringwright_node());
     lab.assert_healthy();
 }
 
 /// More cases, only run by `cargo xtask lab`.
 mod matrix {
     use super::*;
+    use crate::hosts::RINGWRIGHT;
 
-    /// Stops Pacemaker on a host, replaces the cluster daemon, and starts Pacemaker again.
-    fn replace_daemon(lab: &Lab, host: usize, daemon: &[&str]) {
-        let number = host.to_string();
-        lab.must(&["stop", &number, "pacemaker"]);
-        lab.until("Pacemaker has stopped", || {
-            let running = lab.exec(
-                host,
-                &[
-                    "sh",
-                    "-c",
-                    "ip netns pids $(ip netns identify) | xargs ps -o comm= -p",
-                ],
-            );
-            let running = String::from_utf8_lossy(&running.stdout).into_owned();
-            (!running.contains("pacemaker")).then_some(())
+    /// Follows docs/OPERATING.md.
+    #[test]
+    #[ignore = "needs root and network namespaces"]
+    fn the_configuration_moves_between_both_managers() {
+        let lab = Lab::up("managers", "RR");
+        lab.start_all();
+        lab.until_quorum(&[1, 2], true);
+        let ours = |command: &str| run(&lab, 1, &format!("{RINGWRIGHT} {command}"));
+        let until_address = |is_there| {
+            lab.until(&format!("the address is on n1: {is_there}"), || {
+                let addresses = run(&lab, 1, "ip -brief address");
+                (addresses.contains("192.168.56.56/") == is_there).then_some(())
+            });
+        };
+        ours("property set stonith-enabled=false dc-deadtime=2s --force");
+        ours("resource create ClusterIP ocf:heartbeat:IPaddr2 ip=192.168.56.56 cidr_netmask=24");
+        ours("constraint location ClusterIP prefers n1");
+        until_address(true);
+        let resources = ours("resource config");
+
+        ours("cib show > /run/cib.xml");
+        ours("resource delete ClusterIP");
+        until_address(false);
+        lab.hosts().for_each(|host| start_pacemaker(&lab, host));
+        lab.until("Pacemaker runs", || {
+            let status = printed_on(&lab, 1, &["crm_mon", "-1"]);
+            status.contains("Online: [ n1 n2 ]").then_some(())
         });
-        lab.must(&["stop", &number, "daemon"]);
-        lab.must(&[&["start", number.as_str(), "daemon"], daemon].concat());
-        let others = lab.hosts().collect::<Vec<_>>();
-        lab.until("a ring", || {
-            let state = printed_on(lab, host, &["corosync-quorumtool", "-s"]);
-            let nodes = format!("Nodes:            {}\n", others.len());
-            state.contains(&nodes).then_some(())
-        });
-        lab.must(&["start", &number, "pacemaker", "pacemakerd", "-f"]);
-        lab.until("all nodes are online", || {
-            let status = printed_on(lab, host, &["crm_mon", "-1"]);
-            status.contains("Online: [ n1 n2 n3 ]").then_some(())
-        });
+        run(
+            &lab,
+            1,
+            "cibadmin --replace --scope configuration --xml-file /run/cib.xml",
+        );
+        until_placed(&lab, 1, 1, "Online: [ n1 n2 ]");
+
+        run(&lab, 1, "cibadmin --query > /run/cib.xml");
+        lab.hosts().for_each(|host| stop_pacemaker(&lab, host));
+        until_address(false);
+        ours("cib replace /run/cib.xml");
+        until_address(true);
+        assert_eq!(ours("resource config"), resources);
     }
 
     #[test]
