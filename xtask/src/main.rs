@@ -6,7 +6,11 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
-const TASKS: [(&str, &str); 17] = [
+const TASKS: [(&str, &str); 20] = [
+    (
+        "clients",
+        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/PERFORMANCE.md",
+    ),
     (
         "databases",
         "cost of faults for a replicated PostgreSQL; --system pacemaker, --agent pgsql",
@@ -24,6 +28,10 @@ const TASKS: [(&str, &str); 17] = [
     (
         "idle",
         "resources used by an idle node, compared with corosync; SECONDS",
+    ),
+    (
+        "installed",
+        "install, upgrade and remove the package on hosts with systemd",
     ),
     ("journal", "cost of a journal; SECONDS"),
     (
@@ -60,20 +68,26 @@ const TASKS: [(&str, &str); 17] = [
         "a replicated map, compared with etcd (--docs updates docs/PERFORMANCE.md), or under faults (--faults MINUTES)",
     ),
     (
+        "sanitize",
+        "the tests of the crate with unsafe code, under valgrind",
+    ),
+    (
         "steady",
         "real rings must not change beside busy processes (busy) or under full load with corosync (mixed)",
     ),
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 14] = [
+const LONG: [&str; 16] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "cargo test -p ringwright-cli --locked --test pcs -- --ignored long_",
     "xtask/mutants",
     "xtask/fuzz 6",
+    "xtask/sanitize",
     "xtask/lab",
+    "xtask/installed",
     "xtask/steady busy",
     "xtask/steady mixed",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
