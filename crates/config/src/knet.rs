@@ -94,7 +94,9 @@ impl Config {
             .collect()
     }
 
-    fn link(&self, number: u8) -> Link {
+    /// Returns the settings of a link, even if no node has an address for it.
+    #[must_use]
+    pub fn link(&self, number: u8) -> Link {
         let path = |key: &str| format!("totem.interface.{number}.{key}");
         // For all of these keys, 0 means the default.
         let set = |key: &str| self.cmap.u32(&path(key)).filter(|&value| value != 0);

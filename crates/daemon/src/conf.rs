@@ -247,7 +247,41 @@ pub(super) fn keys(config: &Config, me: NodeId) -> Cmap {
     let added = added.map(|(path, number)| (path.to_owned(), CmapValue::U32(number)));
     let file = config.cmap.iter();
     let file = file.map(|(path, entry)| (with_id(path), entry.value.clone()));
-    file.chain(added).collect()
+    file.chain(added).chain(knet_keys(config)).collect()
+}
+
+/// Returns knet's keys of `runtime.config.totem`. corosync 3.1.7 has them with every transport.
+fn knet_keys(config: &Config) -> impl Iterator<Item = (String, CmapValue)> {
+    let defaults = [
+        ("knet_compression_level", CmapValue::I32(0)),
+        ("knet_compression_model", CmapValue::Str("none".to_owned())),
+        ("knet_compression_threshold", CmapValue::U32(0)),
+        ("knet_mtu", CmapValue::U32(0)),
+        ("knet_pmtud_interval", CmapValue::U32(30)),
+    ];
+    let common = defaults.map(|(key, default)| {
+        let written = config.cmap.get(&format!("totem.{key}"));
+        let written = written.map(|entry| entry.value.clone());
+        let written = written.filter(|value| *value != CmapValue::U32(0));
+        (key.to_owned(), written.unwrap_or(default))
+    });
+    let mut links = config.links();
+    if links.is_empty() {
+        links.push(config.link(0));
+    }
+    let timers = links.into_iter().flat_map(|link| {
+        let timers = [
+            ("interval", link.ping_interval),
+            ("timeout", link.ping_timeout),
+        ];
+        timers.map(|(name, time)| {
+            let millis = u32::try_from(time.as_millis()).unwrap_or(u32::MAX);
+            let key = format!("interface.{}.knet_ping_{name}", link.number);
+            (key, CmapValue::U32(millis))
+        })
+    });
+    let keys = common.into_iter().chain(timers);
+    keys.map(|(key, value)| (format!("runtime.config.totem.{key}"), value))
 }
 
 /// Replaces the name of a user or group by its id, as corosync does: `uidgid.config.uid.root` becomes `uidgid.config.uid.0`.

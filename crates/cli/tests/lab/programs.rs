@@ -9,7 +9,7 @@ use crate::hosts::{Kind, Lab, QUORUM_PLAIN, ringwright_node};
 const LIBRARIES: [&str; 5] = ["cfg", "cmap", "cpg", "quorum", "votequorum"];
 
 /// Commands with the same output on corosync and ringwright.
-const TOOLS: [&[&str]; 11] = [
+const TOOLS: [&[&str]; 13] = [
     &["corosync-quorumtool", "-s"],
     &["corosync-quorumtool", "-l", "-i"],
     &["corosync-quorumtool", "-p"],
@@ -20,6 +20,8 @@ const TOOLS: [&[&str]; 11] = [
     &["corosync-cfgtool", "-a", "2"],
     &["corosync-cmapctl", "nodelist."],
     &["corosync-cmapctl", "runtime.votequorum."],
+    &["corosync-cmapctl", "runtime.config.totem.knet_"],
+    &["corosync-cmapctl", "runtime.config.totem.interface."],
     &["corosync-cmapctl", "-g", "test.none"],
 ];
 
