@@ -27,6 +27,13 @@ pub(crate) struct Program {
     pub(crate) responses: Cell<u64>,
 }
 
+impl Program {
+    /// Returns true for Pacemaker's main process.
+    pub(crate) fn is_pacemaker(&self) -> bool {
+        self.name == "pacemakerd"
+    }
+}
+
 /// All connected programs, by number.
 #[derive(Debug, Default)]
 pub(crate) struct Programs {

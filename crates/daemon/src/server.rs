@@ -218,15 +218,15 @@ impl Daemon {
         self.stats.borrow_mut().refresh(keys);
     }
 
+    /// Returns true if ringwright's own manager has resources.
+    pub(crate) async fn has_resources(&self) -> bool {
+        let has_resources = self.handle.query(resources::has_resources);
+        has_resources.await.unwrap_or(false)
+    }
+
     /// Keeps Pacemaker out while resources are configured here: two managers would fight over them.
     pub(crate) async fn may_join(&self, group: &GroupName) -> Result<(), &'static str> {
-        if resources::is_pacemakers(group)
-            && self
-                .handle
-                .query(resources::has_resources)
-                .await
-                .unwrap_or(false)
-        {
+        if resources::is_pacemakers(group) && self.has_resources().await {
             return Err(
                 "ringwright runs resources here; delete them with `ringwright resource delete` to let Pacemaker do it",
             );

@@ -458,6 +458,15 @@ mod matrix {
         until_address(true);
         let resources = ours("resource config");
 
+        start_pacemaker(&lab, 2);
+        lab.until("Pacemaker is refused", || {
+            let log = lab.log(2);
+            log.contains("ringwright runs resources here").then_some(())
+        });
+        stop_pacemaker(&lab, 2);
+        // After a fatal error, Pacemaker tries to take the daemon with it.
+        lab.until_quorum(&[1, 2], true);
+
         ours("cib show > /run/cib.xml");
         ours("resource delete ClusterIP");
         until_address(false);

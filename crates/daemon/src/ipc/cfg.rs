@@ -24,6 +24,7 @@ const UDPU_MTU: u32 = 1410;
 pub(super) struct Session {
     hub: Rc<Hub>,
     program: Rc<Program>,
+    is_pacemaker: bool,
 }
 
 impl Drop for Session {
@@ -33,9 +34,13 @@ impl Drop for Session {
 }
 
 impl Session {
-    pub(super) fn new(hub: Rc<Hub>, outbox: Rc<Outbox>) -> Self {
+    pub(super) fn new(hub: Rc<Hub>, outbox: Rc<Outbox>, is_pacemaker: bool) -> Self {
         let program = hub.shutdowns.connect(outbox);
-        Self { hub, program }
+        Self {
+            hub,
+            program,
+            is_pacemaker,
+        }
     }
 
     pub(super) async fn answer(&self, request: &Bytes) -> Result<Message, Malformed> {
@@ -101,6 +106,11 @@ impl Session {
 
     /// Stops the daemon if the programs agree.
     async fn shut_down(&self, kind: Shutdown) -> Code {
+        // Pacemaker takes being kept out for a fatal error, after which it stops the cluster daemon.
+        if self.is_pacemaker && self.hub.daemon.has_resources().await {
+            warn!("Pacemaker may not shut this node down: ringwright runs resources here");
+            return Code::Access;
+        }
         if kind != Shutdown::Immediate {
             let time = self.answer_time();
             if let Err(code) = self.hub.shutdowns.ask(kind, &self.program, time).await {

@@ -95,7 +95,7 @@ impl Hub {
         match handshake.accept(self.transport()) {
             Ok((requests, events)) => {
                 let outbox = Rc::new(Outbox::new(events));
-                let session = Session::new(&self, service, &outbox);
+                let session = Session::new(&self, service, &outbox, &connected.program);
                 let ended = tokio::select! {
                     Err(ended) = answer(session, requests, &outbox, &connected.program) => ended,
                     Err(ended) = outbox.run() => ended,
@@ -186,11 +186,11 @@ enum Session {
 }
 
 impl Session {
-    fn new(hub: &Rc<Hub>, service: Service, outbox: &Rc<Outbox>) -> Self {
+    fn new(hub: &Rc<Hub>, service: Service, outbox: &Rc<Outbox>, program: &Program) -> Self {
         let (hub, outbox) = (Rc::clone(hub), Rc::clone(outbox));
         match service {
             Service::Cmap => Self::Cmap(cmap::Session::new(hub, outbox)),
-            Service::Cfg => Self::Cfg(cfg::Session::new(hub, outbox)),
+            Service::Cfg => Self::Cfg(cfg::Session::new(hub, outbox, program.is_pacemaker())),
             Service::Cpg => Self::Cpg(cpg::Session::new(hub, outbox)),
             Service::Quorum => Self::Quorum(quorum::Session::new(hub, outbox)),
             Service::Votequorum => Self::Votequorum(votequorum::Session::new(hub, outbox)),
