@@ -14,6 +14,10 @@ use Implementation::{Corosync3_1_7 as COROSYNC, Ringwright as RINGWRIGHT};
 
 /// Returns a file for three nodes on knet; `links` are the first three numbers of the addresses of each link.
 pub(crate) fn conf(links: &[&str], totem: &str) -> String {
+    conf_for(3, links, totem)
+}
+
+fn conf_for(count: u32, links: &[&str], totem: &str) -> String {
     let node = |n: u32| {
         let links = links.iter().enumerate();
         let links = links.map(|(link, network)| {
@@ -23,7 +27,7 @@ pub(crate) fn conf(links: &[&str], totem: &str) -> String {
         let links: String = links.collect();
         format!("  node {{\n    name: n{n}\n    nodeid: {n}\n{links}  }}\n")
     };
-    let nodes: String = (1..=3).map(node).collect();
+    let nodes: String = (1..=count).map(node).collect();
     format!(
         "totem {{\n  version: 2\n  cluster_name: c\n{totem}}}\nquorum {{\n  provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
     )
@@ -100,6 +104,36 @@ fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
             let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &cut, 13);
             assert_eq!([1, 2, 3].map(|node| rings(&run, node, 8)), [0; 3], "{cut}");
         }
+    }
+}
+
+#[test]
+fn a_dead_relay_is_replaced() {
+    for (cut, dead) in [(8000, 11_000), (8070, 11_030), (8140, 8900)] {
+        let script =
+            format!("0s start 4; 0s start 5; {cut}ms cut 1 <> 2; {dead}ms cut 3 <> 1,2,4,5");
+        let run = run(&conf_for(5, &["10.0.0"], ""), RINGWRIGHT, &script, 18);
+        assert_eq!(
+            [1, 2, 4].map(|node| rings(&run, node, 8)),
+            [1; 3],
+            "{script}"
+        );
+    }
+}
+
+#[test]
+fn a_paused_relay_changes_no_ring() {
+    for pause in [9500, 11_030, 11_070] {
+        let script = format!(
+            "8s cut 1 <> 2; {pause}ms pause 3; {}ms resume 3",
+            pause + 400
+        );
+        let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &script, 15);
+        assert_eq!(
+            [1, 2, 3].map(|node| rings(&run, node, 8)),
+            [0; 3],
+            "{script}"
+        );
     }
 }
 

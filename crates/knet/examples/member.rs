@@ -171,7 +171,7 @@ impl Member {
                             .map_err(|e| format!("{e:?}"))?;
                     }
                     // This example doesn't ping hosts.
-                    Output::Alive(_) => {}
+                    Output::Relayed(_) => {}
                     Output::Event(event) => println!("{now}: {event:?}"),
                 }
             }

@@ -28,7 +28,7 @@ pub enum Input<'a> {
         message: &'a [u8],
     },
     /// The ring pings this node's host. If it does so again within 20 ms, the host hasn't answered, and the node is also pinged through
-    /// another member: see [`Output::Alive`].
+    /// another member: see [`Output::Relayed`].
     Check(NodeId),
     /// A deadline of [`Knet::poll_timeout`](crate::Knet::poll_timeout) passed.
     Timeout,
@@ -84,8 +84,8 @@ pub enum Output {
         /// The message.
         message: Bytes,
     },
-    /// This node has answered an [`Input::Check`] through another member, so the ring must not take its host for dead.
-    Alive(NodeId),
+    /// The answer to an [`Input::Check`]: this node is reached through another member, so the ring must not take its host for dead.
+    Relayed(NodeId),
     /// Something to log.
     Event(Event),
 }

@@ -125,6 +125,13 @@ impl Host {
             .all(|link| !link.is_up || link.is_silent(now))
     }
 
+    /// Returns true if all links that are up are suspected.
+    pub(crate) fn is_suspect(&self, now: Instant) -> bool {
+        self.links
+            .iter()
+            .all(|link| !link.is_up || link.is_suspect(now))
+    }
+
     pub(crate) fn link(&mut self, number: u8) -> Option<&mut Link> {
         self.links.iter_mut().find(|link| link.number == number)
     }
@@ -151,6 +158,15 @@ impl Host {
             },
             Some(_) => Redundancy::Redundant,
         }
+    }
+
+    /// Returns when the next ping is due on these links, which have just carried a message.
+    pub(crate) fn next_ping(&self, links: LinkSet, now: Instant) -> Instant {
+        let used = self.links.iter().filter(|link| links.has(link.number));
+        let next = used.map(|link| link.next_ping(self.redundancy(link.number)));
+        // A ping that the message makes due isn't late: a late one would count as a pause of this process.
+        next.min()
+            .map_or(Instant::from_nanos(u64::MAX), |at| at.max(now))
     }
 
     /// Returns the links for the next message.

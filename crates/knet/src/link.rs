@@ -246,7 +246,12 @@ impl Link {
 
     /// Returns true if messages should also take a detour over another member.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
-        self.unanswered >= SUSPECT_PINGS && now - self.unanswered_since >= DETOUR_SILENCE
+        self.is_silent_for(now, DETOUR_SILENCE)
+    }
+
+    /// Returns true if pings have been unanswered for this long.
+    pub(crate) fn is_silent_for(&self, now: Instant, time: Duration) -> bool {
+        self.unanswered >= SUSPECT_PINGS && now - self.unanswered_since >= time
     }
 
     /// Another link to the node answered promptly. Returns true if this one must be dead.

@@ -172,7 +172,7 @@ impl Network {
                     let text = String::from_utf8(message[13..].to_vec()).unwrap();
                     self.delivered.push((self.now, node, text));
                 }
-                Output::Alive(other) => self.alive.push((node, other)),
+                Output::Relayed(other) => self.alive.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),
             }
         }

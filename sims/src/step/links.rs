@@ -114,8 +114,8 @@ impl Step {
                     }
                 }
                 Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
-                Output::Alive(peer) => {
-                    inputs.push(node::Input::LinkHint(LinkHint::ProcessUp(peer)));
+                Output::Relayed(peer) => {
+                    inputs.push(node::Input::LinkHint(LinkHint::Relayed(peer)));
                 }
                 Output::Event(_) => {}
             }

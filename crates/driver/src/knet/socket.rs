@@ -110,7 +110,7 @@ impl Layer {
             match output {
                 Output::Transmit { link, to, bytes } => self.outgoing.push(((link, to), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
-                Output::Alive(node) => self.hints.push_back(LinkHint::ProcessUp(node)),
+                Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
                 Output::Event(event) => {
                     if let Event::LinkUp { node, .. } = event {
                         self.hints.push_back(LinkHint::ProcessUp(node));

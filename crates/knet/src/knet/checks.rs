@@ -14,23 +14,43 @@ use crate::{DropReason, Output, Rejected};
 
 /// The ring pings a host again within this time only if it hasn't answered.
 const REPEAT_MAX: Duration = Duration::from_millis(20);
+/// Silence after which a path counts as broken: the ring would have excluded a dead host by then.
+const BROKEN_SILENCE: Duration = Duration::from_secs(1);
 /// Answers to older pings are ignored, since they may be replayed.
 const ANSWER_AGE_MAX: Duration = Duration::from_secs(1);
 
 impl Knet {
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
-        let before = self.hosts[index].checked.replace(now);
+        let host = &mut self.hosts[index];
+        let before = host.checked.replace(now);
+        let Some((through, _)) = host.detour else {
+            return Ok(());
+        };
+        if host
+            .links
+            .iter()
+            .all(|link| !link.is_up || link.is_silent_for(now, BROKEN_SILENCE))
+        {
+            // The relay may be paused, so don't wait for an answer.
+            self.outbox.outputs.push_back(Output::Relayed(node));
+        }
         if before.is_some_and(|before| now - before <= REPEAT_MAX) {
-            self.relay_ping(now, index, false, now.as_nanos());
+            self.relay_ping(now, index, through, false, now.as_nanos());
         }
         Ok(())
     }
 
-    /// Sends a ping or an answer through another member, and tests the links to the node at once.
-    fn relay_ping(&mut self, now: Instant, index: usize, is_answer: bool, time: u64) {
+    /// Sends a ping or an answer through the member `through`, and tests the links to the node at once.
+    fn relay_ping(
+        &mut self,
+        now: Instant,
+        index: usize,
+        through: NodeId,
+        is_answer: bool,
+        time: u64,
+    ) {
         let host = &mut self.hosts[index];
-        let Some((next, _)) = host.detour else { return };
         host.links.iter_mut().for_each(|link| link.check_soon(now));
         self.wake = self.wake.min(now);
         let ping = RelayedPing {
@@ -40,7 +60,7 @@ impl Knet {
             is_answer,
             time,
         };
-        self.forward(now, next, Body::RelayedPing(ping), |_| ());
+        self.forward(now, through, Body::RelayedPing(ping), |_| ());
     }
 
     /// Answers, reports or forwards a ping that the neighbour `from` has sent here.
@@ -65,14 +85,14 @@ impl Knet {
         }
         let index = self.find(origin).ok_or(DropReason::Node)?;
         if !ping.is_answer {
-            self.relay_ping(now, index, true, ping.time);
+            self.relay_ping(now, index, from, true, ping.time);
             return Ok(());
         }
         let asked = Instant::from_nanos(ping.time);
         if asked > now || now - asked > ANSWER_AGE_MAX {
             return Err(DropReason::Replayed);
         }
-        self.outbox.outputs.push_back(Output::Alive(origin));
+        self.outbox.outputs.push_back(Output::Relayed(origin));
         Ok(())
     }
 }

@@ -48,7 +48,7 @@ impl Knet {
         let detours: Vec<_> = self
             .hosts
             .iter()
-            .map(|host| self.detour_to(host.id))
+            .map(|host| self.detour_to(now, host.id))
             .collect();
         for (host, detour) in self.hosts.iter_mut().zip(detours) {
             host.detour = detour;
@@ -72,15 +72,31 @@ impl Knet {
         self.wake = now;
     }
 
-    /// Returns the neighbour with the shortest route to a node.
-    fn detour_to(&self, node: NodeId) -> Option<(NodeId, Route)> {
+    /// Chooses another relay for nodes whose relay has stopped answering, long before its links go down.
+    pub(super) fn replace_silent_relays(&mut self, now: Instant) {
+        let is_silent = |relay| {
+            self.find(relay)
+                .is_some_and(|index| self.hosts[index].is_suspect(now))
+        };
+        let must_change = |host: &Host| {
+            host.detour.is_some_and(|(relay, _)| is_silent(relay))
+                && self.detour_to(now, host.id) != host.detour
+        };
+        if self.hosts.iter().any(must_change) {
+            self.reroute(now);
+        }
+    }
+
+    /// Returns the neighbour with the shortest route to a node, one that answers if possible.
+    fn detour_to(&self, now: Instant, node: NodeId) -> Option<(NodeId, Route)> {
         let neighbours = self
             .hosts
             .iter()
             .filter(|host| host.id != node && host.is_direct());
-        let routes = neighbours.filter_map(|host| Some((host.id, *host.routes.get(&node)?)));
+        let routes = neighbours.filter_map(|host| Some((host, *host.routes.get(&node)?)));
         let routes = routes.filter(|(_, route)| (1..HOPS_MAX).contains(&route.hops));
-        routes.min_by_key(|(_, route)| route.hops)
+        let best = routes.min_by_key(|(host, route)| (host.is_suspect(now), route.hops));
+        best.map(|(host, route)| (host.id, route))
     }
 
     /// Advertises this node's routes to its neighbours when due.
@@ -215,6 +231,7 @@ impl Knet {
             link.carry(now, bytes.len());
             self.outbox.transmit(link, bytes.clone());
         }
+        self.wake = self.wake.min(host.next_ping(links, now));
     }
 
     /// Delivers data that arrived on a detour, or forwards it.

@@ -43,10 +43,7 @@ impl Knet {
             for bytes in &self.sealed {
                 carry(&mut self.outbox, host, now, links, bytes);
             }
-            let next = host.links.iter().filter(|link| links.has(link.number));
-            let next = next.map(|link| link.next_ping(host.redundancy(link.number)));
-            // A ping that this message makes due isn't late: a late one would count as a pause of this process.
-            self.wake = next.fold(self.wake, |wake, next| wake.min(next.max(now)));
+            self.wake = self.wake.min(host.next_ping(links, now));
             if host.detour.is_some() && host.is_silent(now) {
                 for data in cut(self.seq, to, message, self.payload) {
                     self.send_detour(now, index, data, |packet| address(packet, &data, to));
@@ -119,7 +116,11 @@ pub(super) fn carry(
         link.carry(now, bytes.len());
         outbox.transmit(link, bytes.clone());
     }
-    if host.detour.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1 {
+    // What also takes a detour now would be stale when the link goes down: a message of an earlier ring breaks the current one.
+    let is_detoured = host.detour.is_some() && host.is_silent(now);
+    let is_redundant =
+        host.detour.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;
+    if is_redundant && !is_detoured {
         host.remember(now, links, bytes);
     }
 }

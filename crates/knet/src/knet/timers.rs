@@ -31,6 +31,7 @@ impl Knet {
                 self.probe_if_due(now, index, place);
             }
         }
+        self.replace_silent_relays(now);
         self.advertise_routes(now);
         self.wake = self.next_deadline(now);
     }

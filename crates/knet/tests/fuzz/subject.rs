@@ -118,7 +118,7 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
                 }
             }
             Some(Output::Deliver { message, .. }) => assert!(message.len() <= MESSAGE_LEN_MAX),
-            Some(Output::Event(_) | Output::Alive(_)) => {}
+            Some(Output::Event(_) | Output::Relayed(_)) => {}
         }
     }
 }

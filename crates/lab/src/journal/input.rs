@@ -111,6 +111,12 @@ fn link_hint(hint: LinkHint) -> EntryBody {
                 .at(Detail::Inputs)
                 .with("node", node.0)
         }
+        LinkHint::Relayed(node) => {
+            let text = format!("node {node} is reached through another member");
+            EntryBody::new("relayed", text)
+                .at(Detail::Inputs)
+                .with("node", node.0)
+        }
         LinkHint::LinkDown => {
             let text = "this node's own address or carrier is gone";
             EntryBody::new("unplugged", text).at(Detail::Rings)

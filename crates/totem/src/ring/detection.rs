@@ -12,10 +12,12 @@ pub enum LinkHint {
     PortUnreachable(NodeId),
     /// This node's host has answered a ping.
     HostUp(NodeId),
-    /// This node's process has answered, on a knet link that works again or through another member.
+    /// This node's process has answered, as on a knet link that works again.
     ProcessUp(NodeId),
     /// The local address or carrier is gone, so no other node can be heard.
     LinkDown,
+    /// This node is reached through another member, so unanswered pings say nothing about its host.
+    Relayed(NodeId),
 }
 
 /// Early detection settings: when to suspect nodes and how long to wait for them. corosync has no equivalent.

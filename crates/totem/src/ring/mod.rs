@@ -206,10 +206,8 @@ impl Ring {
             LinkHint::PortUnreachable(node) if detection.refused => self.on_refused(node),
             LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
             LinkHint::HostUp(node) => self.cx.pings.answer(node, now),
-            LinkHint::ProcessUp(node) => {
-                self.cx.outsiders.on_message(node, now);
-                self.cx.pings.renew(node, now);
-            }
+            LinkHint::ProcessUp(node) => self.cx.outsiders.on_message(node, now),
+            LinkHint::Relayed(node) => self.cx.pings.forget(node),
             LinkHint::PortUnreachable(_) | LinkHint::LinkDown => {}
         }
         self.process_loopback(source);

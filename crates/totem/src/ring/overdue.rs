@@ -17,6 +17,9 @@ use crate::NodeId;
 /// happen once in 10⁸ times.
 const INTERVAL: Duration = Duration::from_millis(5);
 
+/// Time between two pings after which the silence of hosts is measured anew.
+const STALL: Duration = Duration::from_millis(50);
+
 /// Maximum number of members that ping each other.
 const MEMBERS_MAX: usize = 32;
 
@@ -75,6 +78,10 @@ impl Context {
     pub(super) fn ping_again(&mut self, others: &[NodeId]) -> Vec<NodeId> {
         if !self.pings_members(others.len() + 1) {
             return Vec::new();
+        }
+        if self.now.since(self.pings.sent) > STALL {
+            // This process was late, so the hosts weren't asked meanwhile.
+            self.pings.began = None;
         }
         let began = *self.pings.began.get_or_insert(self.now);
         if began == self.now {

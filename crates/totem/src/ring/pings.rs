@@ -31,9 +31,9 @@ impl Pings {
         self.answers.insert(node, now);
     }
 
-    /// The node's process has answered, so its host is up. A host that never answers pings stays unjudged.
-    pub(super) fn renew(&mut self, node: NodeId, now: Instant) {
-        self.answers.entry(node).and_modify(|at| *at = now);
+    /// Stops judging a host until it answers again.
+    pub(super) fn forget(&mut self, node: NodeId) {
+        self.answers.remove(&node);
     }
 
     /// Returns since when a host has been pinged in vain, or will be pinged again; `None` if it never answered, or the token circulates.
