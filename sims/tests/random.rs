@@ -25,6 +25,12 @@ fn groups_that_declared_each_other_failed_merge() {
     }
 }
 
+/// Members once chose each other as relays in turn, and advertised their routes without end.
+#[test]
+fn routes_settle_beside_a_silent_relay() {
+    run::seed(0x14cf, None).unwrap_or_else(|failure| panic!("{failure}"));
+}
+
 #[test]
 fn a_seed_run_twice_gives_the_same_digest() {
     for seed in 0..10 {

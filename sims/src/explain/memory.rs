@@ -13,7 +13,7 @@ use crate::setup::Setup;
 /// Only the schedules of seeds below this are remembered, which bounds the memory.
 const SEEDS_MAX: u64 = 1000;
 
-/// What distinguishes the schedules of one configuration, class and seed.
+/// The differences between the schedules of one configuration, class and seed.
 #[derive(PartialEq, Eq)]
 pub(super) struct Schedule {
     pub(super) script: Script,

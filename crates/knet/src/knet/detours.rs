@@ -95,7 +95,8 @@ impl Knet {
             .filter(|host| host.id != node && host.is_direct());
         let routes = neighbours.filter_map(|host| Some((host, *host.routes.get(&node)?)));
         let routes = routes.filter(|(_, route)| (1..HOPS_MAX).contains(&route.hops));
-        let best = routes.min_by_key(|(host, route)| (host.is_suspect(now), route.hops));
+        // If a longer route could win, two members would choose each other and withdraw their routes in turn, without end.
+        let best = routes.min_by_key(|(host, route)| (route.hops, host.is_suspect(now)));
         best.map(|(host, route)| (host.id, route))
     }
 
