@@ -5,32 +5,43 @@
 
 use std::process::Command;
 
+use ringwright::SendThread;
 use ringwright_config::Scheduling;
 use tracing::{debug, warn};
 
 /// The kernel's lowest real-time priority: ahead of all ordinary processes, behind other real-time ones.
 const REAL_TIME_PRIORITY: &str = "1";
 
-/// Sets the scheduling of this process. Resource agents and other children keep ordinary scheduling.
+/// Sets the scheduling of the threads that run the ring. Resource agents and other children keep ordinary scheduling.
 pub(super) fn apply(scheduling: Scheduling) {
-    let pid = std::process::id().to_string();
+    let threads = [
+        Some(std::process::id()),
+        SendThread::get().and_then(SendThread::id),
+    ];
+    let ids: Vec<_> = threads.iter().flatten().map(u32::to_string).collect();
+    let ids: Vec<_> = ids.iter().map(String::as_str).collect();
     match scheduling {
         Scheduling::RealTime => {
-            let words = ["--reset-on-fork", "--rr", "--pid", REAL_TIME_PRIORITY, &pid];
-            if let Err(why) = run("chrt", &words) {
+            let chrt = |id| {
+                run(
+                    "chrt",
+                    &["--reset-on-fork", "--rr", "--pid", REAL_TIME_PRIORITY, id],
+                )
+            };
+            if let Err(why) = ids.iter().copied().try_for_each(chrt) {
                 warn!(
                     "cannot enable real-time scheduling (system.sched_rr): {why}; the token may be late on a busy machine"
                 );
-                renice(-20, &pid);
+                renice(-20, &ids);
             }
         }
-        Scheduling::Nice(Some(nice)) => renice(nice, &pid),
+        Scheduling::Nice(Some(nice)) => renice(nice, &ids),
         Scheduling::Nice(None) => {}
     }
 }
 
-fn renice(nice: i8, pid: &str) {
-    match run("renice", &["-n", &nice.to_string(), "-p", pid]) {
+fn renice(nice: i8, ids: &[&str]) {
+    match run("renice", &[&["-n", &nice.to_string(), "-p"], ids].concat()) {
         Ok(()) => debug!("nice value {nice}"),
         Err(why) => warn!("cannot set nice value {nice} (system.priority): {why}"),
     }

@@ -74,7 +74,7 @@ pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
 pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};
 pub use store::{FileStore, MemoryStore, Store};
-pub use udp::{MulticastGroup, Udp, UdpSocket};
+pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
 /// The examples of the README are tests.
 #[cfg(all(doctest, feature = "resources"))]

@@ -6,6 +6,7 @@ mod multicast;
 pub(crate) mod port;
 mod receiver;
 pub(crate) mod refusals;
+mod send_thread;
 mod unicast;
 
 use std::io;
@@ -15,6 +16,7 @@ use bytes::Bytes;
 use echo::Echo;
 use multicast::Multicast;
 use ringwright_node::{Config, LinkHint, NodeId, Target};
+pub use send_thread::SendThread;
 use unicast::Unicast;
 
 use crate::{Alarm, Batch, Counters, Socket, Transport};

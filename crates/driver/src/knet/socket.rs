@@ -270,7 +270,7 @@ impl KnetSocket {
                 rest = &rest[others.unwrap_or(rest.len())..];
                 continue;
             };
-            let Some(run) = coalescer.next_run(&mut rest, port.segments_max()) else {
+            let Some(run) = coalescer.next_run(&mut rest, port.sender().segments_max()) else {
                 break;
             };
             match port.send(to, &run).await {

@@ -1,6 +1,9 @@
 //! Coalesces datagrams that one system call can send.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
+use ringwright_node::{NodeId, Target};
 
 /// Maximum number of bytes in a run: it is a single UDP datagram until the kernel splits it.
 const RUN_BYTES_MAX: usize = 65_000;
@@ -13,6 +16,19 @@ pub(crate) struct Run<'a, T> {
     pub(crate) contents: &'a [u8],
     /// The length of each datagram.
     pub(crate) segment: usize,
+}
+
+impl Run<'_, Target> {
+    /// Returns the addresses of the nodes that the run is for.
+    pub(crate) fn addresses(
+        &self,
+        nodes: &[(NodeId, SocketAddr)],
+    ) -> impl Iterator<Item = SocketAddr> {
+        let is_target = |node| self.to == Target::All || self.to == Target::Node(node);
+        nodes
+            .iter()
+            .filter_map(move |&(node, address)| is_target(node).then_some(address))
+    }
 }
 
 /// Joins consecutive datagrams into runs.
@@ -71,8 +87,6 @@ fn run_len<T: PartialEq>(datagrams: &[(T, Bytes)], segments_max: usize) -> usize
 
 #[cfg(test)]
 mod tests {
-    use ringwright_node::{NodeId, Target};
-
     use super::*;
 
     fn datagrams(lens: &[(Target, usize)]) -> Vec<(Target, Bytes)> {

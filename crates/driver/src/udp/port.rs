@@ -2,6 +2,8 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::os::fd::AsRawFd;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -41,14 +43,40 @@ const DRAIN_MAX: usize = 1 << 16;
 #[derive(Debug)]
 pub(crate) struct Port {
     /// Only watched for input: otherwise each datagram sent would wake the runtime again, when the kernel frees its buffer.
-    socket: AsyncFd<UdpSocket>,
-    /// The kernel's support for several datagrams per call.
-    offload: UdpSocketState,
+    socket: AsyncFd<Arc<UdpSocket>>,
+    sender: Sender,
     receiver: Receiver,
     arena: Arena,
     /// True if datagrams must not be fragmented: those too long for the path are dropped and reported.
     is_unfragmented: bool,
     pub(crate) counters: Counters,
+}
+
+/// The sending side of a [`Port`], for any thread. The socket stays open as long as this exists.
+#[derive(Clone, Debug)]
+pub(crate) struct Sender {
+    socket: Arc<UdpSocket>,
+    /// The kernel's support for several datagrams per call.
+    offload: Arc<UdpSocketState>,
+}
+
+impl Sender {
+    /// Returns how many datagrams one call can send: 1 if the kernel or the interface does not support segmentation.
+    pub(crate) fn segments_max(&self) -> usize {
+        self.offload.max_gso_segments()
+    }
+
+    /// Sends datagrams of `segment` bytes each with one call, without waiting.
+    pub(crate) fn send(&self, to: SocketAddr, contents: &[u8], segment: usize) -> io::Result<()> {
+        let transmit = Transmit {
+            destination: to,
+            ecn: None,
+            contents,
+            segment_size: Some(segment),
+            src_ip: None,
+        };
+        self.offload.try_send((&self.socket).into(), &transmit)
+    }
 }
 
 /// Creates a socket without binding it.
@@ -97,9 +125,10 @@ impl Port {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{address}: {error}"));
         socket.bind(&address.into()).map_err(named)?;
         refusals::enable(&socket, address.ip())?;
+        let (socket, offload) = (Arc::new(socket.into()), Arc::new(offload));
         Ok(Self {
-            offload,
-            socket: watch(socket.into(), INPUT)?,
+            socket: watch(Arc::clone(&socket), INPUT)?,
+            sender: Sender { socket, offload },
             receiver: Receiver::new(),
             arena: Arena::default(),
             is_unfragmented,
@@ -107,9 +136,8 @@ impl Port {
         })
     }
 
-    /// Returns how many datagrams one call can send: 1 if the kernel or the interface does not support segmentation.
-    pub(crate) fn segments_max(&self) -> usize {
-        self.offload.max_gso_segments()
+    pub(crate) fn sender(&self) -> &Sender {
+        &self.sender
     }
 
     /// Sends as much of a run as possible, and counts the rest as unsent.
@@ -144,16 +172,9 @@ impl Port {
     }
 
     async fn try_send(&self, to: SocketAddr, contents: &[u8], segment: usize) -> io::Result<()> {
-        let transmit = Transmit {
-            destination: to,
-            ecn: None,
-            contents,
-            segment_size: Some(segment),
-            src_ip: None,
-        };
         let mut reports = 0;
         loop {
-            match self.offload.try_send((&self.socket).into(), &transmit) {
+            match self.sender.send(to, contents, segment) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     time::timeout(SEND_TIME_LIMIT, self.writable()).await??;
                 }
@@ -214,12 +235,12 @@ impl Port {
     ) -> io::Result<bool> {
         let Self {
             socket,
-            offload,
+            sender: Sender { offload, .. },
             receiver,
             counters,
             ..
         } = self;
-        let receive = |socket: &UdpSocket| {
+        let receive = |socket: &Arc<UdpSocket>| {
             let drained =
                 receiver.receive(offload, socket.into(), |datagram, from| match datagram {
                     Some(datagram) => counters.rejected += u64::from(!take(datagram, from)),
@@ -257,7 +278,7 @@ const INPUT: Interest = Interest::READABLE.add(Interest::ERROR);
     deprecated,
     reason = "the other constructor is unsafe, for types that change their descriptor; a socket keeps its own"
 )]
-fn watch(socket: UdpSocket, interest: Interest) -> io::Result<AsyncFd<UdpSocket>> {
+fn watch<S: AsRawFd>(socket: S, interest: Interest) -> io::Result<AsyncFd<S>> {
     AsyncFd::with_interest(socket, interest)
 }
 

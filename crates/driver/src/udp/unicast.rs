@@ -2,19 +2,33 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::Target;
+use ringwright_node::{NodeId, Target};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::Udp;
 use super::coalesce::Coalescer;
 use super::port::{Port, socket};
+use super::send_thread::{Burst, SendThread, Unsent};
 use crate::{BATCH_MAX, Batch, Counters};
+
+/// Minimum number of datagrams in a burst: more than a token visit has until the ring is busy.
+const BURST_MIN: usize = 32;
+
+/// Minimum time to send a burst for which a second thread pays.
+const SHARED_MIN: Duration = Duration::from_micros(300);
 
 #[derive(Debug)]
 pub(super) struct Unicast {
     port: Port,
     coalescer: Coalescer,
+    /// The nodes that this thread sends to in the current call.
+    nodes: Vec<(NodeId, SocketAddr)>,
+    /// Time to send one datagram to one node in the last burst. A network card that splits runs makes it ten times as short.
+    cost: Duration,
 }
 
 impl Unicast {
@@ -23,6 +37,8 @@ impl Unicast {
         Ok(Self {
             port: Port::bind(socket(own.ip())?, own)?,
             coalescer: Coalescer::default(),
+            nodes: Vec::new(),
+            cost: Duration::ZERO,
         })
     }
 
@@ -31,18 +47,56 @@ impl Unicast {
         udp: &Udp,
         datagrams: &[(Target, Bytes)],
     ) -> io::Result<()> {
+        let others = udp.nodes.iter().filter(|(node, _)| *node != udp.me);
+        self.nodes.clear();
+        self.nodes
+            .extend(others.map(|&(node, address)| (node, SocketAddr::new(address, udp.port))));
+        let start = (datagrams.len() >= BURST_MIN).then(Instant::now);
+        let shared = start.and_then(|_| self.share(datagrams));
         let mut result = Ok(());
         let mut rest = datagrams;
-        while let Some(run) = self.coalescer.next_run(&mut rest, self.port.segments_max()) {
-            for &(node, address) in udp.nodes.iter().filter(|(node, _)| *node != udp.me) {
-                if run.to == Target::All || run.to == Target::Node(node) {
-                    let address = SocketAddr::new(address, udp.port);
-                    let sent = self.port.send(address, &run).await;
-                    result = result.and(sent);
-                }
+        while let Some(run) = self
+            .coalescer
+            .next_run(&mut rest, self.port.sender().segments_max())
+        {
+            for address in run.addresses(&self.nodes) {
+                result = result.and(self.port.send(address, &run).await);
+            }
+        }
+        if let Some(start) = start {
+            self.cost = start.elapsed() / self.packets(datagrams).max(1);
+        }
+        if let Some(shared) = shared {
+            for unsent in shared.await.unwrap_or_default() {
+                let run = unsent.run();
+                result = result.and(self.port.send(run.to, &run).await);
             }
         }
         result
+    }
+
+    fn packets(&self, datagrams: &[(Target, Bytes)]) -> u32 {
+        u32::try_from(datagrams.len() * self.nodes.len()).unwrap_or(u32::MAX)
+    }
+
+    /// Leaves half of the nodes to the [`SendThread`] if the burst would take long. The node that gets the token isn't among them.
+    fn share(&mut self, datagrams: &[(Target, Bytes)]) -> Option<oneshot::Receiver<Vec<Unsent>>> {
+        if self.cost * self.packets(datagrams) < SHARED_MIN || self.nodes.len() < 2 {
+            return None;
+        }
+        let thread = SendThread::get()?;
+        if let Some((next, _)) = datagrams.iter().find(|(to, _)| *to != Target::All) {
+            self.nodes
+                .sort_by_key(|(node, _)| Target::Node(*node) != *next);
+        }
+        let half = self.nodes.len().div_ceil(2);
+        let unsent = thread.send(Burst {
+            sender: self.port.sender().clone(),
+            datagrams: datagrams.to_vec(),
+            nodes: self.nodes[half..].to_vec(),
+        })?;
+        self.nodes.truncate(half);
+        Some(unsent)
     }
 
     pub(super) async fn receive(&mut self, udp: &Udp, batch: &mut Batch) -> io::Result<()> {
@@ -71,5 +125,83 @@ impl Unicast {
 
     pub(super) fn counters(&self) -> Counters {
         self.port.counters
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use super::*;
+
+    /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow.
+    fn nodes(port: u16) -> Vec<(Udp, Unicast)> {
+        let all: Vec<_> = (1..=3)
+            .map(|id| (NodeId(id.into()), IpAddr::from([127, 54, 5, id])))
+            .collect();
+        let bind = |&(me, _): &(NodeId, IpAddr)| {
+            let udp = Udp {
+                port,
+                ..Udp::unicast(me, all.clone())
+            };
+            let socket = Unicast {
+                cost: SHARED_MIN,
+                ..Unicast::bind(&udp).unwrap()
+            };
+            (udp, socket)
+        };
+        all.iter().map(bind).collect()
+    }
+
+    /// Returns a burst with a token for node 3 in its middle.
+    fn burst() -> Vec<(Target, Bytes)> {
+        let to = |index| {
+            if index == 20 {
+                Target::Node(NodeId(3))
+            } else {
+                Target::All
+            }
+        };
+        (0..40)
+            .map(|index| (to(index), vec![index; 100].into()))
+            .collect()
+    }
+
+    async fn received((udp, socket): &mut (Udp, Unicast), count: usize) -> Vec<u8> {
+        let mut batch = Batch::new();
+        while batch.len() < count {
+            socket.receive(udp, &mut batch).await.unwrap();
+        }
+        batch.iter().map(|datagram| datagram[0]).collect()
+    }
+
+    #[tokio::test]
+    async fn a_shared_burst_arrives_in_order() {
+        let mut nodes = nodes(5405);
+        let (udp, socket) = &mut nodes[0];
+        socket.send(udp, &burst()).await.unwrap();
+        if SendThread::get().is_some() {
+            assert!(
+                matches!(socket.nodes[..], [(NodeId(3), _)]),
+                "the thread served node 2"
+            );
+        }
+        assert!(
+            received(&mut nodes[1], 39)
+                .await
+                .into_iter()
+                .eq((0..20).chain(21..40))
+        );
+        assert!(received(&mut nodes[2], 40).await.into_iter().eq(0..40));
+    }
+
+    #[tokio::test]
+    async fn failures_of_the_thread_are_counted_and_returned() {
+        let mut nodes = nodes(5406);
+        let (udp, socket) = &mut nodes[0];
+        // The socket may not broadcast.
+        udp.nodes[1].1 = IpAddr::from([127, 255, 255, 255]);
+        let error = socket.send(udp, &burst()).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::PermissionDenied);
+        assert_eq!(socket.counters().unsent, 39);
+        assert!(received(&mut nodes[2], 40).await.into_iter().eq(0..40));
     }
 }
