@@ -157,6 +157,9 @@ pub struct Neighbour {
     pub name: String,
     /// True if any link works.
     pub reachable: bool,
+    /// The member that forwards messages to the node, if no link works.
+    #[serde(default)]
+    pub relay: Option<u32>,
     /// All links, ascending.
     pub links: Vec<Link>,
 }

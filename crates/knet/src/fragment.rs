@@ -116,12 +116,18 @@ impl Unfinished {
         } else {
             if self.len == 0 && others * len + self.last.len() <= MESSAGE_LEN_MAX {
                 self.len = len;
-                self.message.resize(others * len, 0);
+                self.message.reserve_exact((others + 1) * len);
             }
             if self.len != len {
                 return None;
             }
-            self.message[index * len..][..len].copy_from_slice(data.payload);
+            if let Some(gap) = self.message.get_mut(index * len..(index + 1) * len) {
+                gap.copy_from_slice(data.payload);
+            } else {
+                // Fragments that arrive in order need no zeros first.
+                self.message.resize(index * len, 0);
+                self.message.extend_from_slice(data.payload);
+            }
         }
         self.arrived[word] |= bit;
         self.missing -= 1;

@@ -120,16 +120,17 @@ impl Host {
 
     /// Returns true if no link that is up has answered for a while, so that messages should also take a detour.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
-        self.links
-            .iter()
-            .all(|link| !link.is_up || link.is_silent(now))
+        self.all_up_links(|link| link.is_silent(now))
     }
 
     /// Returns true if all links that are up are suspected.
     pub(crate) fn is_suspect(&self, now: Instant) -> bool {
-        self.links
-            .iter()
-            .all(|link| !link.is_up || link.is_suspect(now))
+        self.all_up_links(|link| link.is_suspect(now))
+    }
+
+    /// Returns true if `test` holds for every link that is up.
+    pub(crate) fn all_up_links(&self, test: impl Fn(&Link) -> bool) -> bool {
+        self.links.iter().filter(|link| link.is_up).all(test)
     }
 
     pub(crate) fn link(&mut self, number: u8) -> Option<&mut Link> {

@@ -196,6 +196,17 @@ impl Link {
         !self.is_up && self.pongs > self.timing.pong_count
     }
 
+    /// Returns true if the node has answered a ping, and was heard a moment ago.
+    pub(crate) fn is_answering(&self, now: Instant) -> bool {
+        self.pongs > 0 && now - self.heard < self.timing.ping_interval / 4
+    }
+
+    /// Returns true if the node has sent a message on this link, or has got enough pongs to do so.
+    pub(crate) fn is_up_at_peer(&self) -> bool {
+        self.stats.received.data.packets > 0
+            || self.stats.sent.pong.packets > self.timing.pong_count.into()
+    }
+
     pub(crate) fn bring_up(&mut self, now: Instant) {
         self.is_up = true;
         self.ponged = now;

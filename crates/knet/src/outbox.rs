@@ -12,7 +12,7 @@ use ringwright_totem::{Instant, NodeId};
 use crate::crypto::Slots;
 use crate::link::Link;
 use crate::mtu;
-use crate::packet::{Body, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
+use crate::packet::{Body, Data, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
 use crate::stats::Stats;
 use crate::{DropReason, Event, Output};
 
@@ -49,16 +49,23 @@ impl Outbox {
 
     /// Encrypts a packet. `patch` may change its bytes before that.
     pub(crate) fn seal(&mut self, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> Bytes {
-        let packet = Packet {
-            node: self.me,
-            body,
-        };
-        self.slots.seal(&mut self.buffer, |buffer| {
-            let start = buffer.len();
-            packet.encode(buffer);
-            patch(&mut buffer[start..]);
-        });
+        self.slots
+            .seal(&mut self.buffer, encode(self.me, body, patch));
         self.arena.copy(&self.buffer)
+    }
+
+    /// Encrypts the fragments of a message. `patch` may change the bytes of each before that.
+    pub(crate) fn seal_fragments<'a>(
+        &mut self,
+        fragments: impl Iterator<Item = Data<'a>>,
+        patch: impl Fn(&mut [u8], &Data<'_>) + Copy,
+    ) -> impl Iterator<Item = Bytes> {
+        let me = self.me;
+        let writes =
+            fragments.map(|data| encode(me, Body::Data(data), move |packet| patch(packet, &data)));
+        let len = self.slots.seal_each(&mut self.buffer, writes);
+        let datagrams = self.buffer.chunks(len);
+        datagrams.map(|datagram| self.arena.copy(datagram))
     }
 
     pub(crate) fn transmit(&mut self, link: &Link, bytes: Bytes) {
@@ -127,6 +134,15 @@ impl Outbox {
                 count: since,
             });
         }
+    }
+}
+
+/// Returns a function that appends a packet, and lets `patch` change its bytes.
+fn encode(node: u16, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> impl FnOnce(&mut Vec<u8>) {
+    move |buffer| {
+        let start = buffer.len();
+        Packet { node, body }.encode(buffer);
+        patch(&mut buffer[start..]);
     }
 }
 

@@ -121,15 +121,22 @@ pub struct Route {
     pub payload: u16,
 }
 
-/// Data that is forwarded by other members.
+/// The addresses of a packet that is forwarded by other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Detour<'a> {
+pub struct Relaying {
     /// Destination.
     pub to: u16,
     /// The node that sent it.
     pub origin: u16,
     /// Number of members that may still forward it.
     pub hops: u8,
+}
+
+/// Data that is forwarded by other members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Detour<'a> {
+    /// Its addresses.
+    pub relaying: Relaying,
     /// The data as its origin encoded it.
     pub data: Data<'a>,
 }
@@ -137,12 +144,8 @@ pub struct Detour<'a> {
 /// A ping or its answer that is forwarded by other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RelayedPing {
-    /// Destination.
-    pub to: u16,
-    /// The node that sent it.
-    pub origin: u16,
-    /// Number of members that may still forward it.
-    pub hops: u8,
+    /// Its addresses.
+    pub relaying: Relaying,
     /// True for the answer.
     pub is_answer: bool,
     /// The clock of the node that asks, in nanoseconds; the answer repeats it.
@@ -329,43 +332,47 @@ impl Route {
     }
 }
 
+impl Relaying {
+    /// Returns the addresses, the byte after them, and the rest.
+    fn decode(bytes: &[u8]) -> Result<(Self, u8, &[u8]), Malformed> {
+        let (&[t0, t1, o0, o1, hops, flag], rest) =
+            bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
+        let (to, origin) = (u16::from_be_bytes([t0, t1]), u16::from_be_bytes([o0, o1]));
+        Ok((Self { to, origin, hops }, flag, rest))
+    }
+
+    fn encode(self, flag: u8, to: &mut Vec<u8>) {
+        to.extend_from_slice(&self.to.to_be_bytes());
+        to.extend_from_slice(&self.origin.to_be_bytes());
+        to.extend_from_slice(&[self.hops, flag]);
+    }
+}
+
 impl<'a> Detour<'a> {
     fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
-        let (&[t0, t1, o0, o1, hops, _], rest) =
-            bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
-        Ok(Self {
-            to: u16::from_be_bytes([t0, t1]),
-            origin: u16::from_be_bytes([o0, o1]),
-            hops,
-            data: Data::decode(rest)?,
-        })
+        let (relaying, _, rest) = Relaying::decode(bytes)?;
+        let data = Data::decode(rest)?;
+        Ok(Self { relaying, data })
     }
 
     fn encode(&self, to: &mut Vec<u8>) {
-        to.extend_from_slice(&self.to.to_be_bytes());
-        to.extend_from_slice(&self.origin.to_be_bytes());
-        to.extend_from_slice(&[self.hops, 0]);
+        self.relaying.encode(0, to);
         self.data.encode(to);
     }
 }
 
 impl RelayedPing {
     fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
-        let (&[t0, t1, o0, o1, hops, answer], rest) =
-            bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
+        let (relaying, answer, rest) = Relaying::decode(bytes)?;
         Ok(Self {
-            to: u16::from_be_bytes([t0, t1]),
-            origin: u16::from_be_bytes([o0, o1]),
-            hops,
+            relaying,
             is_answer: answer != 0,
             time: u64::from_be_bytes(*rest.first_chunk().ok_or(Malformed::Truncated)?),
         })
     }
 
     fn encode(&self, to: &mut Vec<u8>) {
-        to.extend_from_slice(&self.to.to_be_bytes());
-        to.extend_from_slice(&self.origin.to_be_bytes());
-        to.extend_from_slice(&[self.hops, self.is_answer.into()]);
+        self.relaying.encode(self.is_answer.into(), to);
         to.extend_from_slice(&self.time.to_be_bytes());
     }
 }

@@ -90,6 +90,8 @@ pub struct LinkStatus {
     pub address: SocketAddr,
     /// True if the link works.
     pub is_up: bool,
+    /// The member that forwards messages to the node, if none of its links works.
+    pub relay: Option<NodeId>,
     /// Payload bytes that fit into a packet.
     pub payload: u16,
     /// Counters.

@@ -329,6 +329,8 @@ fn a_third_member_forwards_messages_of_a_cut_pair() {
                 .any(|(_, at, event)| *at == me && said(event))
         );
     }
+    let relays: Vec<_> = network.nodes[&1].links().map(|link| link.relay).collect();
+    assert_eq!(relays, [Some(through), None]);
     network.set_cut(1, 2, 0, false);
     assert!(rotate(&mut network, 400) <= MILLIS * 10);
     assert_eq!(network.up(1), [(2, 0), (3, 0)]);
@@ -460,4 +462,41 @@ fn a_dead_node_is_never_reported_as_detoured() {
     else {
         panic!("{reports:?}");
     };
+}
+
+/// Starts three nodes, of which node 3 pings as slowly as libknet does. Runs until node 1's links could have come up.
+fn with_slow_peer() -> Network {
+    let slow = LinkOptions::default().with_ping_interval(MILLIS * 8000);
+    let configs = vec![
+        config(1, 3, 1),
+        config(2, 3, 1),
+        config(3, 3, 1).with_link(0, slow),
+    ];
+    let mut network = Network::from_configs(configs, None);
+    network.run(MILLIS * 400);
+    network
+}
+
+#[test]
+fn a_starting_node_waits_until_every_peer_would_accept_it() {
+    let mut network = with_slow_peer();
+    assert_eq!(network.up(1), []);
+    network.run(MILLIS * 700);
+    assert_eq!(network.up(1), [(2, 0), (3, 0)]);
+}
+
+#[test]
+fn a_starting_node_does_not_wait_for_a_peer_that_fell_silent() {
+    let mut network = with_slow_peer();
+    network.set_cut(1, 3, 0, true);
+    network.run(MILLIS * 250);
+    assert!(network.up(1).contains(&(2, 0)));
+}
+
+#[test]
+fn a_member_with_new_sockets_does_not_wait() {
+    let mut network = with_slow_peer();
+    network.send(1, Target::Node(NodeId(2)), "token");
+    network.run(MILLIS);
+    assert_eq!(network.texts(2), ["token"]);
 }

@@ -12,10 +12,10 @@ pub(crate) fn links(links: &Links) -> String {
     } = links;
     let mut text = format!("Local node ID {node}, transport {transport}\n");
     for node in &links.nodes {
-        let state = if node.reachable {
-            "reachable"
-        } else {
-            "unreachable"
+        let state = match node.relay {
+            _ if node.reachable => "reachable".to_owned(),
+            Some(relay) => format!("relayed by node {relay}"),
+            None => "unreachable".to_owned(),
         };
         let _ = writeln!(text, "nodeid: {} {state} ({})", node.node, node.name);
         for link in &node.links {
@@ -71,18 +71,21 @@ mod tests {
             node,
             name: format!("n{node}"),
             reachable: connected,
+            relay: (node == 4).then_some(2),
             links: vec![link(connected)],
         };
         let shown = links(&Links {
             node: 1,
             transport: "knet".into(),
-            nodes: vec![neighbour(2, true), neighbour(3, false)],
+            nodes: vec![neighbour(2, true), neighbour(3, false), neighbour(4, false)],
         });
         let expected = "\
 Local node ID 1, transport knet
 nodeid: 2 reachable (n2)
    LINK: 0 udp (10.0.0.1->10.0.0.2) enabled connected mtu: 1397 latency: 307µs
 nodeid: 3 unreachable (n3)
+   LINK: 0 udp (10.0.0.1->10.0.0.2) enabled disconnected failures: 1
+nodeid: 4 relayed by node 2 (n4)
    LINK: 0 udp (10.0.0.1->10.0.0.2) enabled disconnected failures: 1
 ";
         assert_eq!(shown, expected);

@@ -33,6 +33,10 @@ pub(crate) fn neighbours(config: &Config, me: NodeId, states: &[LinkStatus]) -> 
             node: id.0,
             name: node.label(),
             reachable: links.iter().any(|link| link.connected),
+            relay: states
+                .iter()
+                .find(|state| state.node == id)
+                .and_then(|state| Some(state.relay?.0)),
             links,
         })
     };

@@ -104,8 +104,12 @@ fn monotonic() -> io::Result<Duration> {
 impl Layer {
     /// Passes an input to the protocol and handles its outputs.
     fn input(&mut self, input: Input<'_>) {
+        self.input_at(self.clock.now(), input);
+    }
+
+    fn input_at(&mut self, now: Instant, input: Input<'_>) {
         // Only a message to a node that was just removed from the nodelist is refused.
-        let _ = self.protocol.handle_input(self.clock.now(), input);
+        let _ = self.protocol.handle_input(now, input);
         while let Some(output) = self.protocol.poll_output() {
             match output {
                 Output::Transmit { link, to, bytes } => self.outgoing.push(((link, to), bytes)),
@@ -298,9 +302,13 @@ fn is_unreachable(error: &io::Error) -> bool {
 /// Returns true if no more datagrams are pending.
 fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
     while layer.arrived.len() < BATCH_MAX {
+        let mut received = None;
         let drained = port.receive_in_place(|bytes, from| {
-            let from = from.ip();
-            layer.input(Input::Datagram { link, from, bytes });
+            let (now, from) = (
+                *received.get_or_insert_with(|| layer.clock.now()),
+                from.ip(),
+            );
+            layer.input_at(now, Input::Datagram { link, from, bytes });
             true
         })?;
         if drained {

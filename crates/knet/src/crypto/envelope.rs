@@ -41,30 +41,41 @@ impl Envelope {
         self.suite
     }
 
-    /// Number of bytes to reserve before a packet.
-    pub(super) fn headroom(&self) -> usize {
-        if self.suite.cipher() == Cipher::None {
-            0
-        } else {
-            SALT_LEN
+    /// Appends a datagram that is not yet encrypted: salt, the packet that `write` appends, padding, and room for the HMAC.
+    pub(super) fn stage(
+        &self,
+        salts: &mut Salts,
+        buffer: &mut Vec<u8>,
+        write: impl FnOnce(&mut Vec<u8>),
+    ) {
+        let has_cipher = self.suite.cipher() != Cipher::None;
+        let start = buffer.len();
+        if has_cipher {
+            buffer.extend_from_slice(&salts.next());
         }
-    }
-
-    /// Turns a packet, after its [`Self::headroom`], into a datagram.
-    pub(super) fn seal(&self, salts: &mut Salts, buffer: &mut Vec<u8>) {
-        let Some(loaded) = &self.loaded else { return };
-        if self.suite.cipher() != Cipher::None {
-            let padding = BLOCK_LEN - (buffer.len() - SALT_LEN) % BLOCK_LEN;
+        write(buffer);
+        if has_cipher {
+            let padding = BLOCK_LEN - (buffer.len() - start) % BLOCK_LEN;
             let byte = u8::try_from(padding).expect("at most 16");
             buffer.resize(buffer.len() + padding, byte);
-            let (place, blocks) = buffer.split_first_chunk_mut().expect("room for a salt");
-            *place = salts.next();
-            loaded.encrypt(place, blocks);
         }
-        let len = buffer.len();
-        buffer.resize(len + self.suite.hash().tag_len(), 0);
-        let (body, tag) = buffer.split_at_mut(len);
-        loaded.authenticate(body, tag);
+        buffer.resize(buffer.len() + self.suite.hash().tag_len(), 0);
+    }
+
+    /// Encrypts and authenticates staged datagrams of `len` bytes each; the last may be shorter.
+    pub(super) fn seal(&self, datagrams: &mut [u8], len: usize) {
+        let Some(loaded) = &self.loaded else { return };
+        let tag_len = self.suite.hash().tag_len();
+        if self.suite.cipher() != Cipher::None {
+            let parts = datagrams
+                .chunks_mut(len)
+                .map(|datagram| datagram.split_at_mut(datagram.len() - tag_len));
+            loaded.encrypt_each(&mut parts.map(|(body, _)| body));
+        }
+        for datagram in datagrams.chunks_mut(len) {
+            let (body, tag) = datagram.split_at_mut(datagram.len() - tag_len);
+            loaded.authenticate(body, tag);
+        }
     }
 
     /// Decrypts a datagram in place and returns the packet's range. Changes nothing if the datagram has other credentials.
@@ -80,10 +91,12 @@ impl Envelope {
     pub(super) fn authenticate(&self, datagram: &[u8]) -> Option<usize> {
         let len = datagram.len().checked_sub(self.suite.hash().tag_len())?;
         let (body, tag) = datagram.split_at(len);
-        let mut expected = [0; TAG_LEN_MAX];
-        let expected = &mut expected[..tag.len()];
-        self.loaded.as_ref()?.authenticate(body, expected);
-        bool::from(expected.ct_eq(tag)).then_some(len)
+        let (mut expected, mut found) = ([0; TAG_LEN_MAX], [0; TAG_LEN_MAX]);
+        self.loaded
+            .as_ref()?
+            .authenticate(body, &mut expected[..tag.len()]);
+        found[..tag.len()].copy_from_slice(tag);
+        bool::from(words(&expected).ct_eq(&words(&found))).then_some(len)
     }
 
     /// Decrypts a datagram without its HMAC in place, as [`Self::open`] does.
@@ -111,6 +124,11 @@ impl Envelope {
                 .all(|&byte| usize::from(byte) == padding);
         is_padded.then(|| SALT_LEN..len - padding)
     }
+}
+
+/// Returns a padded HMAC as words, which are compared in constant time much faster than bytes.
+fn words(tag: &[u8; TAG_LEN_MAX]) -> [u64; TAG_LEN_MAX / 8] {
+    core::array::from_fn(|index| u64::from_ne_bytes(tag.as_chunks().0[index]))
 }
 
 /// Returns true if bytes begin with a packet's version and a plausible type.

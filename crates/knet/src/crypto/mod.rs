@@ -1,6 +1,7 @@
 //! Encryption and authentication, compatible with libknet's nss and openssl modules.
 
 mod envelope;
+mod interleaved;
 mod key;
 mod opener;
 mod provider;

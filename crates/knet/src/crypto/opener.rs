@@ -34,7 +34,9 @@ impl Opener {
             let ciphers = Cipher::ALL.into_iter().rev();
             ciphers.map(|cipher| envelope(cipher, hash)).collect()
         };
-        let hashes = Hash::ALL.into_iter().filter(|&hash| hash != Hash::None);
+        let mut hashes = Hash::ALL;
+        hashes.sort_by_key(|&hash| hash != Suite::SECAUTH.hash());
+        let hashes = hashes.into_iter().filter(|&hash| hash != Hash::None);
         Self {
             envelopes: hashes.map(ciphers).collect(),
         }
@@ -59,7 +61,7 @@ impl Opener {
         self.envelopes[0][0].open(datagram)
     }
 
-    /// Returns the cipher and hash of the last datagram that was decrypted.
+    /// Returns the cipher and hash of the last datagram that was decrypted; at first, those of `secauth`.
     pub fn suite(&self) -> Suite {
         self.envelopes[0][0].suite()
     }

@@ -21,6 +21,17 @@ pub trait Loaded: Send {
     /// Encrypts whole blocks in place, in CBC mode.
     fn encrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
 
+    /// Encrypts several packets, each given as its initialization vector followed by whole blocks.
+    ///
+    /// In CBC mode each block waits for the one before it, so a processor is only kept busy by several packets at a time. By default,
+    /// they are encrypted one by one.
+    fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>) {
+        for packet in packets {
+            let (iv, blocks) = packet.split_first_chunk_mut().expect("an IV comes first");
+            self.encrypt(iv, blocks);
+        }
+    }
+
     /// Decrypts whole blocks in place, in CBC mode.
     fn decrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
 

@@ -12,6 +12,7 @@ use md5::Md5;
 use sha1::Sha1;
 use sha2::{Sha256, Sha384, Sha512};
 
+use super::interleaved::Interleaved;
 use super::{BLOCK_LEN, Cipher, Hash, Loaded, Provider, Suite};
 
 /// AES and HMAC in pure Rust.
@@ -56,6 +57,13 @@ impl Loaded for Keyed {
             .encrypt(iv, blocks);
     }
 
+    fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>) {
+        self.cipher
+            .as_ref()
+            .expect("the suite has a cipher")
+            .encrypt_each(packets);
+    }
+
     fn decrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]) {
         self.cipher
             .as_ref()
@@ -74,6 +82,7 @@ impl Loaded for Keyed {
 /// AES of any key length in CBC mode.
 trait Blocks: Send {
     fn encrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
+    fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>);
     fn decrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]);
 }
 
@@ -85,6 +94,10 @@ where
         let (blocks, rest) = Array::slice_as_chunks_mut(blocks);
         assert!(rest.is_empty(), "whole blocks");
         cbc::Encryptor::inner_iv_init(self, iv.into()).encrypt_blocks(blocks);
+    }
+
+    fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>) {
+        self.encrypt_with_backend(Interleaved(packets));
     }
 
     fn decrypt(&self, iv: &[u8; BLOCK_LEN], blocks: &mut [u8]) {

@@ -84,10 +84,25 @@ impl Slots {
 
     /// Replaces the contents of `buffer` by a datagram; `write` appends the packet.
     pub fn seal(&mut self, buffer: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
+        self.seal_each(buffer, [write]);
+    }
+
+    /// As [`Slots::seal`] for the fragments of a message, which is faster than one by one. They have the same length, except that the
+    /// last may be shorter. Returns the length of the first datagram.
+    pub(crate) fn seal_each(
+        &mut self,
+        buffer: &mut Vec<u8>,
+        writes: impl IntoIterator<Item = impl FnOnce(&mut Vec<u8>)>,
+    ) -> usize {
         buffer.clear();
-        buffer.resize(self.sending.headroom(), 0);
-        write(buffer);
-        self.sending.seal(&mut self.salts, buffer);
+        let mut len = None;
+        for write in writes {
+            self.sending.stage(&mut self.salts, buffer, write);
+            len.get_or_insert(buffer.len());
+        }
+        let len = len.unwrap_or(0).max(1);
+        self.sending.seal(buffer, len);
+        len
     }
 
     /// Decrypts a datagram in place and returns its packet's range; `None` if it has other credentials or was tampered with.

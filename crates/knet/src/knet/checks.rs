@@ -7,8 +7,6 @@ use core::time::Duration;
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
-use super::detours::HOPS_MAX;
-use crate::outbox::number;
 use crate::packet::{Body, RelayedPing};
 use crate::{DropReason, Output, Rejected};
 
@@ -27,11 +25,7 @@ impl Knet {
         let Some((through, _)) = host.detour else {
             return Ok(());
         };
-        if host
-            .links
-            .iter()
-            .all(|link| !link.is_up || link.is_silent_for(now, BROKEN_SILENCE))
-        {
+        if host.all_up_links(|link| link.is_silent_for(now, BROKEN_SILENCE)) {
             // The relay may be paused, so don't wait for an answer.
             self.outbox.outputs.push_back(Output::Relayed(node));
         }
@@ -54,9 +48,7 @@ impl Knet {
         host.links.iter_mut().for_each(|link| link.check_soon(now));
         self.wake = self.wake.min(now);
         let ping = RelayedPing {
-            to: number(host.id),
-            origin: number(self.config.me),
-            hops: HOPS_MAX,
+            relaying: self.relaying_to(index),
             is_answer,
             time,
         };
@@ -68,18 +60,17 @@ impl Knet {
         &mut self,
         now: Instant,
         from: NodeId,
-        ping: RelayedPing,
+        mut ping: RelayedPing,
     ) -> Result<(), DropReason> {
-        let (to, origin) = (NodeId(ping.to.into()), NodeId(ping.origin.into()));
+        let relaying = &mut ping.relaying;
+        let (to, origin) = (NodeId(relaying.to.into()), NodeId(relaying.origin.into()));
         if to != self.config.me {
-            let hops = ping.hops.checked_sub(1).ok_or(DropReason::Misdirected)?;
+            relaying.hops = relaying
+                .hops
+                .checked_sub(1)
+                .ok_or(DropReason::Misdirected)?;
             if let Some((next, true)) = self.next_hop(from, to)? {
-                self.forward(
-                    now,
-                    next,
-                    Body::RelayedPing(RelayedPing { hops, ..ping }),
-                    |_| (),
-                );
+                self.forward(now, next, Body::RelayedPing(ping), |_| ());
             }
             return Ok(());
         }

@@ -12,11 +12,11 @@ use ringwright_totem::{Instant, NodeId};
 use super::Knet;
 use crate::host::{Host, Reach};
 use crate::outbox::{Outbox, number};
-use crate::packet::{Body, Data, Detour, Route, Routes};
+use crate::packet::{Body, Data, Detour, Relaying, Route, Routes};
 use crate::{DropReason, Event};
 
 /// Maximum number of members that forward a packet.
-pub(super) const HOPS_MAX: u8 = 8;
+const HOPS_MAX: u8 = 8;
 /// Time between two advertisements, longer in large clusters. Changes are advertised at once.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of routes in a packet, which then fits every path.
@@ -207,14 +207,17 @@ impl Knet {
     ) {
         let host = &self.hosts[index];
         let Some((next, _)) = host.detour else { return };
-        let (to, origin) = (number(host.id), number(self.config.me));
-        let detour = Detour {
-            to,
-            origin,
+        let relaying = self.relaying_to(index);
+        self.forward(now, next, Body::Detour(Detour { relaying, data }), patch);
+    }
+
+    /// Returns the addresses of a packet from this node to the host at `index`.
+    pub(super) fn relaying_to(&self, index: usize) -> Relaying {
+        Relaying {
+            to: number(self.hosts[index].id),
+            origin: number(self.config.me),
             hops: HOPS_MAX,
-            data,
-        };
-        self.forward(now, next, Body::Detour(detour), patch);
+        }
     }
 
     pub(super) fn forward(
@@ -242,25 +245,29 @@ impl Knet {
         from: NodeId,
         detour: Detour<'_>,
     ) -> Result<(), DropReason> {
-        let (to, origin) = (NodeId(detour.to.into()), NodeId(detour.origin.into()));
+        let Detour { mut relaying, data } = detour;
+        let (to, origin) = (NodeId(relaying.to.into()), NodeId(relaying.origin.into()));
         if origin == self.config.me {
             // A routing loop, which exists for a moment after a node is lost.
             return Ok(());
         }
         let origin = self.find(origin).ok_or(DropReason::Node)?;
         if to == self.config.me {
-            return self.data(origin, &detour.data);
+            return self.data(origin, &data);
         }
-        let hops = detour.hops.checked_sub(1).ok_or(DropReason::Misdirected)?;
+        relaying.hops = relaying
+            .hops
+            .checked_sub(1)
+            .ok_or(DropReason::Misdirected)?;
         let Some((next, knows_detours)) = self.next_hop(from, to)? else {
             return Ok(());
         };
         if knows_detours {
-            self.forward(now, next, Body::Detour(Detour { hops, ..detour }), |_| ());
+            self.forward(now, next, Body::Detour(Detour { relaying, data }), |_| ());
         } else {
             // libknet accepts data only from their sender's own address, so the message gets this node's id and number.
-            let seq = self.renumber(now, detour.origin, detour.data.seq);
-            self.forward(now, next, Body::Data(Data { seq, ..detour.data }), |_| ());
+            let seq = self.renumber(now, relaying.origin, data.seq);
+            self.forward(now, next, Body::Data(Data { seq, ..data }), |_| ());
         }
         Ok(())
     }

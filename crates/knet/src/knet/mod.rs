@@ -2,6 +2,7 @@
 
 mod checks;
 mod detours;
+mod joining;
 mod receiving;
 mod sending;
 mod states;
@@ -45,6 +46,8 @@ pub struct Knet {
     next_routes: Instant,
     /// Messages forwarded to nodes without detours: origin, its number and this node's, oldest first.
     renumbered: VecDeque<(u16, u16, u16)>,
+    /// When this node started, as long as it waits for its peers to bring up their links.
+    joining: Option<Instant>,
 }
 
 impl Knet {
@@ -60,6 +63,7 @@ impl Knet {
             sealed: Vec::new(),
             next_routes: now,
             renumbered: VecDeque::new(),
+            joining: Some(now),
             config: config.clone(),
         };
         knet.reconfigure(now, config)?;
@@ -85,6 +89,7 @@ impl Knet {
             Input::Reconfigure(config) => self.reconfigure(now, config)?,
             Input::Rekey(step) => self.rekey(&step)?,
         }
+        self.join_if_accepted(now);
         Ok(())
     }
 
@@ -111,6 +116,10 @@ impl Knet {
                 link: link.number,
                 address: link.address,
                 is_up: link.is_up,
+                relay: host
+                    .detour
+                    .filter(|_| !host.is_direct())
+                    .map(|(relay, _)| relay),
                 payload: self.payload_of(link),
                 stats: link.stats,
             })

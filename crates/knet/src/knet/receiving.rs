@@ -1,5 +1,6 @@
 //! Handling of received datagrams.
 
+use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
@@ -71,6 +72,12 @@ impl Knet {
             Body::Data(data) => {
                 received.data.add(len);
                 let number = path.number;
+                if data.broadcast {
+                    self.join_if_accepted(now);
+                } else {
+                    // A token: this node is already a member, and has only opened new sockets.
+                    self.join(now);
+                }
                 self.admit(now, index, number)?;
                 self.data(index, &data)?;
             }
@@ -124,7 +131,7 @@ impl Knet {
     /// Handles data that arrived directly or on a detour.
     pub(super) fn data(&mut self, index: usize, data: &Data<'_>) -> Result<(), DropReason> {
         match self.hosts[index].inbox.take(data)? {
-            Received::Message(message) => self.deliver(index, &message)?,
+            Received::Message(message) => self.deliver(index, message)?,
             Received::Fragment => {}
             Received::Copy => self.outbox.stats.duplicates += 1,
         }
@@ -137,20 +144,23 @@ impl Knet {
             return Ok(());
         }
         let link = self.hosts[index].link(number);
-        link.filter(|link| link.pongs() > 0)
+        link.filter(|link| link.pongs() > 0 && self.joining.is_none())
             .ok_or(DropReason::Early)?;
         self.bring_up(now, index, number);
         Ok(())
     }
 
-    fn deliver(&mut self, index: usize, message: &[u8]) -> Result<(), DropReason> {
+    fn deliver(&mut self, index: usize, message: Cow<'_, [u8]>) -> Result<(), DropReason> {
         let target = message.get(TARGET).and_then(|bytes| bytes.first_chunk());
         let target = u32::from_le_bytes(*target.ok_or(DropReason::Malformed)?);
         if target != 0 && target != self.config.me.0 {
             return Err(DropReason::Misdirected);
         }
         self.outbox.stats.delivered += 1;
-        let message = self.outbox.arena.copy(message);
+        let message = match message {
+            Cow::Borrowed(message) => self.outbox.arena.copy(message),
+            Cow::Owned(message) => message.into(),
+        };
         let from = self.hosts[index].id;
         self.outbox
             .outputs
@@ -176,7 +186,9 @@ impl Knet {
             }
         }
         if link.is_ready() {
-            self.bring_up(now, index, ping.link);
+            if self.joining.is_none() {
+                self.bring_up(now, index, ping.link);
+            }
         } else if latency <= PROMPT_LATENCY.max(link.stats.latency.mean * 2) {
             let others = host
                 .links

@@ -7,7 +7,7 @@ use super::{Knet, MESSAGE_LEN_MAX, MESSAGE_LEN_MIN, TARGET};
 use crate::Rejected;
 use crate::host::Host;
 use crate::outbox::Outbox;
-use crate::packet::{Body, Data};
+use crate::packet::Data;
 use crate::policy::LinkSet;
 
 /// Number of messages between two extra pings, by which nodes that receive none of them follow the sequence numbers.
@@ -27,6 +27,8 @@ impl Knet {
             Target::All => 0..self.hosts.len(),
             Target::Node(node) => {
                 let index = self.find(node).ok_or(Rejected::Node(node))?;
+                // A token: this node is already a member, and has only opened new sockets.
+                self.join(now);
                 index..index + 1
             }
         };
@@ -66,12 +68,10 @@ impl Knet {
     /// Splits a message into packets and encrypts them.
     fn seal(&mut self, to: Target, message: &[u8]) {
         self.sealed.clear();
-        for data in cut(self.seq, to, message, self.payload) {
-            let bytes = self
-                .outbox
-                .seal(Body::Data(data), |packet| address(packet, &data, to));
-            self.sealed.push(bytes);
-        }
+        let fragments = cut(self.seq, to, message, self.payload);
+        let patch = |packet: &mut [u8], data: &Data<'_>| address(packet, data, to);
+        self.sealed
+            .extend(self.outbox.seal_fragments(fragments, patch));
     }
 }
 

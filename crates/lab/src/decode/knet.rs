@@ -79,6 +79,8 @@ type MessageId = (NodeId, Receiver, u16);
 /// to another key.
 const MISSES_MAX: u32 = 256;
 const MISSES_STEP: u32 = 16;
+/// Number of datagrams from an unknown host that are searched for packets which the kernel has merged.
+const SEARCHES_MAX: u32 = 8;
 
 /// Reads packets. Messages are counted once per receiver, even if they arrive on several links.
 #[derive(Debug, Default)]
@@ -182,8 +184,9 @@ impl Reader {
             let mut packets = Vec::new();
             if is_tried {
                 packets.extend(opened(payload, |bytes| opener.open(bytes)));
-                // Search only for hosts that are known to have the key.
-                if packets.is_empty() && self.nodes.contains_key(&from) {
+                // The search is slow, so it soon ends for hosts that aren't known to have the key.
+                if packets.is_empty() && (self.nodes.contains_key(&from) || *misses < SEARCHES_MAX)
+                {
                     packets = train::encrypted(opener, payload, &mut self.train);
                 }
             }
@@ -243,8 +246,8 @@ impl Reader {
             Body::RelayedPing(_) => Err(Kind::RelayedPing),
             Body::Data(data) => self.message(datagram, node, receiver, &data),
             Body::Detour(detour) => {
-                let origin = NodeId(detour.origin.into());
-                let receiver = Receiver::Node(NodeId(detour.to.into()));
+                let origin = NodeId(detour.relaying.origin.into());
+                let receiver = Receiver::Node(NodeId(detour.relaying.to.into()));
                 self.message(datagram, origin, receiver, &detour.data)
             }
         };
