@@ -52,7 +52,7 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
 }
 
 /// How often a daemon that isn't in the nodelist yet checks the file.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Finds this host in the nodelist like corosync, unless the command line names it.
 ///

@@ -115,7 +115,8 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
         let path = options.control.display();
         Failure::with_status(status::FATAL, format!("control socket {path}: {error}"))
     })?;
-    let ended = run_nodes(options, config, &Rc::new(listener), &mut hangups, &levels).await;
+    let listener = Rc::new(listener);
+    let ended = Box::pin(run_nodes(options, config, &listener, &mut hangups, &levels)).await;
     // Without a stale socket, clients fail at once instead of waiting.
     let _ = std::fs::remove_file(&options.control);
     ended
@@ -133,11 +134,15 @@ async fn run_nodes(
     let mut stop = Stop::listen()?;
     let mut first = true;
     loop {
+        let mut reloading = None;
         let found = tokio::select! {
             found = conf::find(options, config, interfaces.clone(), hangups, first) => found?,
             () = stop.requested() => return Ok(Ended::Left),
-            never = server::refuse_all(listener, "this host is not in the nodelist yet: see the daemon's log") => never,
+            never = server::refuse_all(listener, "this host is not in the nodelist yet: see the daemon's log", &mut reloading) => never,
         };
+        if let Some(client) = reloading {
+            server::confirm_reload(client).await;
+        }
         match run_node(
             options,
             found,

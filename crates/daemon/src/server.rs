@@ -25,6 +25,7 @@ use tracing::{debug, warn};
 use crate::answers::{links, resources, ring};
 use crate::attributes::{Attributes, Setting};
 use crate::client::{Client, error};
+use crate::conf::POLL_INTERVAL;
 use crate::crypto_keys;
 use crate::map::Map;
 use crate::programs::Programs;
@@ -69,18 +70,34 @@ pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
 }
 
 /// Refuses every client with a reason while the daemon isn't ready; never returns.
-pub(crate) async fn refuse_all(listener: &UnixListener, why: &str) -> ! {
+///
+/// A request to reload first waits in `reloading` until the file has been looked at: if that makes the daemon ready, the caller answers it.
+pub(crate) async fn refuse_all(
+    listener: &UnixListener,
+    why: &str,
+    reloading: &mut Option<Client>,
+) -> ! {
     loop {
         if let Ok((stream, _)) = listener.accept().await {
             let mut client = Client::new(stream);
             // Read the request before answering, or the answer is lost. The time limit stops silent clients from blocking the
             // others.
-            let _ = timeout(TIME_LIMIT_WHEN_FULL, client.line::<Request>(REQUEST_MAX)).await;
+            let request = timeout(TIME_LIMIT_WHEN_FULL, client.line::<Request>(REQUEST_MAX)).await;
+            if let Ok(Ok(Some(Ok(Request::Reload)))) = request {
+                *reloading = Some(client);
+                sleep(POLL_INTERVAL * 3 / 2).await;
+                client = reloading.take().expect("it was just stored");
+            }
             let _ = timeout(TIME_LIMIT_WHEN_FULL, client.answer(&error::<()>(why))).await;
         } else {
             sleep(Duration::from_secs(1)).await;
         }
     }
+}
+
+/// Tells a client of [`refuse_all`] that the file was reloaded.
+pub(crate) async fn confirm_reload(mut client: Client) {
+    let _ = timeout(TIME_LIMIT_WHEN_FULL, client.answer(&reloaded(Ok(None)))).await;
 }
 
 /// Serves clients forever, at most [`CLIENTS_MAX`] at the same time. Must run in a [`task::LocalSet`].

@@ -95,7 +95,7 @@ fn node_4_comes_and_goes(name: &str, kinds: &str, by: [usize; 2]) {
     if lab.kind(4) == Kind::Ringwright {
         // The removed node keeps running, and rejoins after a reload once it is listed again.
         reload(&lab, 1..=4, 3);
-        lab.signal(4, "HUP");
+        reload(&lab, 1..=4, 4);
         lab.until_quorum(&[1, 2, 3, 4], true);
     }
 }
