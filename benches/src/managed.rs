@@ -174,7 +174,7 @@ impl Managed {
             match output {
                 Output::Transmit { to, bytes } => self.transmit(node, to, &bytes),
                 Output::Event(Event::Regular(_)) => self.ring = Some(clock()),
-                Output::Resource(request) => self.manage(node, request),
+                Output::Resource(request) => self.manage(node, *request),
                 _ => {}
             }
         }

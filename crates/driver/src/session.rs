@@ -56,31 +56,40 @@ impl GroupSender {
     /// in the order. That isn't a guarantee for all nodes: if the network is partitioned at that moment, only one side may ever receive
     /// it. Before relying on it, wait for the next membership or for answers from a quorum.
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
-        self.send_payload(Payload::Whole(payload.into())).await
+        // Lets other tasks run now and then, as waiting for the channel would.
+        consume_budget().await;
+        match self.try_send(Payload::Whole(payload.into()))? {
+            None => Ok(()),
+            // Boxed, so that the future of the usual case is small.
+            Some(payload) => Box::pin(self.wait_and_send(payload)).await,
+        }
     }
 
     /// Sends a part of a message of up to 16 MiB. The other parts must follow without other messages of this process in between.
     pub async fn send_part(&self, part: Part) -> Result<(), SendError> {
-        self.send_payload(Payload::Part(part)).await
+        consume_budget().await;
+        match self.try_send(Payload::Part(part))? {
+            None => Ok(()),
+            Some(payload) => self.wait_and_send(payload).await,
+        }
     }
 
-    async fn send_payload(&self, payload: Payload) -> Result<(), SendError> {
+    /// Returns the payload if it has to wait.
+    #[inline]
+    fn try_send(&self, payload: Payload) -> Result<Option<Payload>, SendError> {
         if payload.len() > PAYLOAD_MAX {
             return Err(SendError::TooLong { len: payload.len() });
         }
         if let Some(ended) = self.shared.ended.get() {
             return Err(SendError::Ended(ended.clone()));
         }
-        // Lets other tasks run now and then, as waiting for the channel would.
-        consume_budget().await;
         if payload.len() <= LONG
             && let Ok(room) = self.node.outbox.requests.try_reserve()
         {
             room.send(self.multicast(payload, None));
-            return Ok(());
+            return Ok(None);
         }
-        // Boxed, so that the future of the usual case is small.
-        Box::pin(self.wait_and_send(payload)).await
+        Ok(Some(payload))
     }
 
     async fn wait_and_send(&self, payload: Payload) -> Result<(), SendError> {

@@ -129,17 +129,23 @@ struct Session {
 }
 
 impl Session {
-    /// Adds an event to the next delivery; returns false if the session is too slow.
-    fn push(&mut self, event: Event) -> bool {
+    /// Returns true if the session has joined. One that was dropped by its owner has already sent a notification.
+    fn is_listening(&self) -> bool {
+        self.joined && !self.mailbox.is_closed()
+    }
+
+    /// Returns false if the session is too slow to take the event.
+    fn has_room(&self, event: &Event) -> bool {
         let Shared { events, bytes, .. } = &*self.mailbox.shared;
-        let len = payload_len(&event);
-        let is_full = events.load(Ordering::Relaxed) + self.next.events.len() >= SESSION_EVENTS_MAX
-            || bytes.load(Ordering::Relaxed) + self.next.bytes + len > SESSION_BYTES_MAX;
-        if !is_full {
-            self.next.events.push(event);
-            self.next.bytes += len;
-        }
-        !is_full
+        events.load(Ordering::Relaxed) + self.next.events.len() < SESSION_EVENTS_MAX
+            && bytes.load(Ordering::Relaxed) + self.next.bytes + payload_len(event)
+                <= SESSION_BYTES_MAX
+    }
+
+    /// Adds an event to the next delivery.
+    fn push(&mut self, event: Event) {
+        self.next.bytes += payload_len(&event);
+        self.next.events.push(event);
     }
 
     fn flush(&mut self) {
@@ -215,6 +221,16 @@ impl Sessions {
     /// Adds an event to the next delivery of the sessions in its group; removes and returns those that are too slow.
     pub(crate) fn deliver(&mut self, event: Event) -> Vec<Member> {
         let (Event::Message { group, .. } | Event::Membership { group, .. }) = &event;
+        // The usual case needs no copies.
+        if matches!(event, Event::Message { .. })
+            && let Some([session]) = self.by_group.get_mut(group).map(Vec::as_mut_slice)
+            && session.is_listening()
+            && session.has_room(&event)
+        {
+            session.push(event);
+            self.unflushed = true;
+            return Vec::new();
+        }
         let group = group.clone();
         let mut unread = Vec::new();
         let mut left = Vec::new();
@@ -227,8 +243,7 @@ impl Sessions {
             let (node, pid) = (self.me, session.pid);
             let (joins, leaves) = event_names(&event, Process { node, pid });
             session.joined |= joins;
-            // A session dropped by its owner has already sent a notification.
-            if !session.joined || session.mailbox.is_closed() {
+            if !session.is_listening() {
                 continue;
             }
             self.unflushed = true;
@@ -236,9 +251,12 @@ impl Sessions {
                 group: group.clone(),
                 pid,
             };
-            if !session.push(event) {
+            if !session.has_room(&event) {
                 unread.push(member());
-            } else if leaves {
+                continue;
+            }
+            session.push(event);
+            if leaves {
                 left.push(member());
             }
         }

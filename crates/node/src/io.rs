@@ -103,7 +103,7 @@ pub enum Output {
     /// An event to report.
     Event(Event),
     /// Output of the resource manager. There is none without the feature `resources`.
-    Resource(manager::Output),
+    Resource(Box<manager::Output>),
     /// This node has left the ring: stop.
     Left,
 }

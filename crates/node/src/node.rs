@@ -169,11 +169,12 @@ impl Node {
         if let Some(manager) = &mut self.manager {
             manager.handle_input(now, input);
         } else if let Some(answer) = input.unmanaged() {
-            self.outputs.push_back(Output::Resource(answer));
+            self.outputs.push_back(Output::Resource(Box::new(answer)));
         }
     }
 
     /// Returns the next output to carry out, oldest first.
+    #[inline]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -301,7 +302,7 @@ impl Node {
 
     fn take_manager_outputs(&mut self) {
         while let Some(output) = self.manager.as_mut().and_then(Manager::poll_output) {
-            self.outputs.push_back(Output::Resource(output));
+            self.outputs.push_back(Output::Resource(Box::new(output)));
         }
         while let Some((node, bytes)) = self.manager.as_mut().and_then(Manager::poll_datagram) {
             let to = Target::Node(node);

@@ -434,7 +434,7 @@ impl Step {
                         self.reload(id);
                     }
                 }
-                Output::Resource(request) => self.serve(id, request),
+                Output::Resource(request) => self.serve(id, *request),
                 Output::Left => {
                     self.assert_silent(id);
                     self.end(id, RecordKind::Left);

@@ -62,7 +62,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 Output::Event(event) => self.on_event(event),
                 Output::Resource(output) => {
                     self.resources
-                        .handle_output(self.clock, &mut self.log, &self.feed, output);
+                        .handle_output(self.clock, &mut self.log, &self.feed, *output);
                 }
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
             }

@@ -45,13 +45,15 @@ impl Digest {
             }
             Output::Event(event) => self.debug(6, event),
             Output::Left => self.number(7),
-            // The `Debug` output would contain the whole configuration twice.
-            #[cfg(feature = "resources")]
-            Output::Resource(ringwright_node::manager::Output::Store(base)) => {
-                self.number(8);
-                self.bytes(base.encode().as_bytes());
-            }
-            Output::Resource(output) => self.debug(9, output),
+            Output::Resource(output) => match &**output {
+                // The `Debug` output would contain the whole configuration twice.
+                #[cfg(feature = "resources")]
+                ringwright_node::manager::Output::Store(base) => {
+                    self.number(8);
+                    self.bytes(base.encode().as_bytes());
+                }
+                output => self.debug(9, output),
+            },
         }
     }
 

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use crate::group::{Groups, Part, QUEUE_BYTES_MAX, Reassembly, SendQueue, Undeliverable};
+use crate::group::{self, Groups, Part, QUEUE_BYTES_MAX, Reassembly, SendQueue, Undeliverable};
 use crate::quorum::Votequorum;
 pub use crate::ring::Target;
 use crate::ring::{self, Configuration, PhaseName, Ring, RingConfig};
@@ -182,6 +182,7 @@ impl Engine {
     }
 
     /// Returns the next output, oldest first.
+    #[inline]
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
     }
@@ -506,12 +507,7 @@ impl Engine {
         match reassembly.push(from, packet) {
             Ok(mut messages) => {
                 for message in messages.drain(..) {
-                    match Message::decode(&message) {
-                        Ok(message) => self.on_message(from, message),
-                        Err(error) => {
-                            self.drop_undeliverable(from, Undeliverable::Malformed(error));
-                        }
-                    }
+                    self.on_complete(from, message);
                 }
                 self.partial_normal.recycle(messages);
             }
@@ -522,6 +518,24 @@ impl Engine {
     fn drop_undeliverable(&mut self, from: NodeId, error: Undeliverable) {
         self.undeliverable += 1;
         self.event(Event::Undeliverable { from, error });
+    }
+
+    fn on_complete(&mut self, node: NodeId, mut message: Bytes) {
+        if let Some((group, pid)) = cpg::strip_mcast(&mut message) {
+            let (from, payload) = (group::Process { node, pid }, message);
+            if let Some(group) = self.groups.accept(&group, from).cloned() {
+                self.outputs.push_back(Output::Group(group::Event::Message {
+                    group,
+                    from,
+                    payload,
+                }));
+            }
+            return;
+        }
+        match Message::decode(&message) {
+            Ok(message) => self.on_message(node, message),
+            Err(error) => self.drop_undeliverable(node, Undeliverable::Malformed(error)),
+        }
     }
 
     fn on_message(&mut self, from: NodeId, message: Message) {

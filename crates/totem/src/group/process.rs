@@ -289,19 +289,28 @@ impl Groups {
     }
 
     fn deliver(&mut self, group: &GroupName, from: Process, payload: Bytes) {
-        let group = self.by_name.get_key_value(group);
-        let Some((name, group)) = group.filter(|(_, group)| group.members.contains(&from)) else {
-            self.strays += 1;
-            return;
-        };
-        if group.members.iter().any(|process| process.node == self.me) {
+        if let Some(group) = self.accept(group, from).cloned() {
             self.events.push_back(Event::Message {
-                // Use our copy of the name: the one in the message keeps the message's buffer alive.
-                group: name.clone(),
+                group,
                 from,
                 payload,
             });
         }
+    }
+
+    /// Returns our copy of the group's name if a message is for local processes: the name in the message keeps its buffer alive. Counts
+    /// messages from outside the group.
+    pub(crate) fn accept(&mut self, group: &GroupName, from: Process) -> Option<&GroupName> {
+        let group = self.by_name.get_key_value(group);
+        let Some((name, group)) = group.filter(|(_, group)| group.members.contains(&from)) else {
+            self.strays += 1;
+            return None;
+        };
+        group
+            .members
+            .iter()
+            .any(|process| process.node == self.me)
+            .then_some(name)
     }
 
     fn reassemble(

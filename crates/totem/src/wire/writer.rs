@@ -44,20 +44,23 @@ impl Writer {
     }
 
     /// Appends two bytes.
+    #[inline]
     pub fn u16(&mut self, v: u16) -> &mut Self {
         self.buf.put_u16_le(v);
         self
     }
 
     /// Appends four bytes.
+    #[inline]
     pub fn u32(&mut self, v: u32) -> &mut Self {
         self.buf.put_u32_le(v);
         self
     }
 
     /// Appends four bytes and four zeros.
+    #[inline]
     pub fn padded_u32(&mut self, v: u32) -> &mut Self {
-        self.u32(v).zeros(4)
+        self.u64(v.into())
     }
 
     /// Appends four bytes, signed.
@@ -67,6 +70,7 @@ impl Writer {
     }
 
     /// Appends eight bytes.
+    #[inline]
     pub fn u64(&mut self, v: u64) -> &mut Self {
         self.buf.put_u64_le(v);
         self
@@ -94,6 +98,7 @@ impl Writer {
     ///
     /// # Panics
     /// If the list has 2³² entries or more; no list here does.
+    #[inline]
     pub fn count(&mut self, n: usize) -> &mut Self {
         self.u32(u32::try_from(n).expect("lists are shorter than 2^32"))
     }
@@ -102,19 +107,26 @@ impl Writer {
     ///
     /// # Panics
     /// If `n` is larger; callers must not pass such lists and pieces.
+    #[inline]
     pub fn short_count(&mut self, n: usize) -> &mut Self {
         self.u16(u16::try_from(n).expect("the length is below 2^16"))
     }
 
     /// Appends raw bytes.
+    #[inline]
     pub fn bytes(&mut self, v: &[u8]) -> &mut Self {
         self.buf.put_slice(v);
         self
     }
 
     /// Appends `n` zero bytes.
+    #[inline]
     pub fn zeros(&mut self, n: usize) -> &mut Self {
-        self.buf.put_bytes(0, n);
+        // Padding of a known length then needs no call.
+        match [0; 8].get(..n) {
+            Some(padding) => self.buf.put_slice(padding),
+            None => self.buf.put_bytes(0, n),
+        }
         self
     }
 

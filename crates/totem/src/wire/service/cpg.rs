@@ -14,9 +14,11 @@
 
 use alloc::vec::Vec;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
-use super::{CPG, SERVICE_GROUP, Source, Text, begin_in, begin_service};
+use super::{
+    CPG, SERVICE_GROUP, Source, Text, begin_in, begin_service, decode_header, service_body,
+};
 use crate::NodeId;
 use crate::wire::{Arena, Malformed, NODES_MAX, Reader, Writer};
 
@@ -200,9 +202,7 @@ impl Message {
             }
             2 => decode_join_list(r)?,
             3 => {
-                let group = decode_shared_name(r, body)?;
-                let (msglen, pid) = (r.padded_u32()?, r.padded_u32()?);
-                let source = Source::decode(r)?;
+                let (group, msglen, pid, source) = decode_mcast_head(r, body)?;
                 Self::Mcast {
                     group,
                     pid,
@@ -296,6 +296,32 @@ impl Message {
     }
 }
 
+/// Returns the group, the data's length, the process and its source.
+#[inline]
+fn decode_mcast_head(
+    r: &mut Reader<'_>,
+    body: &Bytes,
+) -> Result<(GroupName, u32, u32, Source), Malformed> {
+    let group = decode_shared_name(r, body)?;
+    Ok((group, r.padded_u32()?, r.padded_u32()?, Source::decode(r)?))
+}
+
+/// If a complete message is a valid [`Message::Mcast`], cuts it down to its data, and returns the group and the process. Nearly all
+/// messages are, and this takes half as long as decoding them.
+#[inline]
+pub(crate) fn strip_mcast(message: &mut Bytes) -> Option<(GroupName, u32)> {
+    let mut r = Reader::new(service_body(message)?);
+    if decode_header(&mut r).ok()? != CPG << 16 | 3 {
+        return None;
+    }
+    let (group, msglen, pid, _) = decode_mcast_head(&mut r, message).ok()?;
+    let len = usize::try_from(msglen)
+        .ok()
+        .filter(|&len| len == r.rest().len())?;
+    message.advance(message.len().saturating_sub(len));
+    Some((group, pid))
+}
+
 fn decode_name(r: &mut Reader<'_>) -> Result<GroupName, Malformed> {
     let len = r.count("group name length", GroupName::MAX)?;
     r.skip(4)?;
@@ -303,6 +329,7 @@ fn decode_name(r: &mut Reader<'_>) -> Result<GroupName, Malformed> {
 }
 
 /// Decodes a name that shares the memory of `body`.
+#[inline]
 fn decode_shared_name(r: &mut Reader<'_>, body: &Bytes) -> Result<GroupName, Malformed> {
     let len = r.count("group name length", GroupName::MAX)?;
     r.skip(4)?;

@@ -25,18 +25,55 @@ const INLINE_MAX: usize = 23;
 /// Each message clones its group's name several times. That costs no atomic operation for a short one.
 #[derive(Clone)]
 enum Storage {
-    Inline { len: u8, bytes: [u8; INLINE_MAX] },
+    Inline(Inline),
     Shared(Bytes),
+}
+
+/// A name padded with zeros, then its length. It is copied and compared as whole words.
+#[derive(Clone, Copy)]
+#[repr(align(8))]
+struct Inline([u8; INLINE_MAX + 1]);
+
+impl Inline {
+    /// Takes the first `len` bytes of a longer field, in whole words.
+    #[inline]
+    fn from_field(field: &[u8], len: usize) -> Option<Self> {
+        let len = u8::try_from(len)
+            .ok()
+            .filter(|&len| usize::from(len) <= INLINE_MAX)?;
+        let mut bytes: [u8; INLINE_MAX + 1] = *field.first_chunk()?;
+        for (index, byte) in (0..).zip(&mut bytes) {
+            let padding = if usize::from(index) == INLINE_MAX {
+                len
+            } else {
+                0
+            };
+            *byte = if index < len { *byte } else { padding };
+        }
+        Some(Self(bytes))
+    }
+
+    fn as_bytes(&self) -> &[u8] {
+        let [name @ .., len] = &self.0;
+        name.get(..usize::from(*len)).unwrap_or_default()
+    }
+
+    /// Returns words that are ordered as the names are.
+    fn words(&self) -> impl Iterator<Item = u64> {
+        self.0.as_chunks().0.iter().copied().map(u64::from_be_bytes)
+    }
 }
 
 impl Storage {
     /// Stores `name` inline if it fits, and otherwise as `shared` returns it.
     fn new(name: &[u8], shared: impl FnOnce(&[u8]) -> Bytes) -> Self {
-        let mut bytes = [0; INLINE_MAX];
+        let mut inline = Inline([0; INLINE_MAX + 1]);
+        let [bytes @ .., own_len] = &mut inline.0;
         match (bytes.get_mut(..name.len()), u8::try_from(name.len())) {
             (Some(room), Ok(len)) => {
                 room.copy_from_slice(name);
-                Self::Inline { len, bytes }
+                *own_len = len;
+                Self::Inline(inline)
             }
             _ => Self::Shared(shared(name)),
         }
@@ -71,7 +108,7 @@ impl<const MAX: usize> Text<MAX> {
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {
         match &self.0 {
-            Storage::Inline { len, bytes } => bytes.get(..usize::from(*len)).unwrap_or_default(),
+            Storage::Inline(inline) => inline.as_bytes(),
             Storage::Shared(bytes) => bytes,
         }
     }
@@ -85,13 +122,18 @@ impl<const MAX: usize> Text<MAX> {
     }
 
     /// Like [`Text::decode`], but shares the memory of `body`, on which the reader operates.
+    #[inline]
     pub(super) fn decode_shared(
         len: usize,
         r: &mut Reader<'_>,
         body: &Bytes,
     ) -> Result<Self, Malformed> {
+        let field = r.rest();
         let name = Self::take(len, r)?;
-        Ok(Self(Storage::new(name, |name| body.slice_ref(name))))
+        Ok(Self(match Inline::from_field(field, len) {
+            Some(inline) => Storage::Inline(inline),
+            None => Storage::new(name, |name| body.slice_ref(name)),
+        }))
     }
 
     fn take<'a>(len: usize, r: &mut Reader<'a>) -> Result<&'a [u8], Malformed> {
@@ -117,7 +159,7 @@ impl<const MAX: usize> Default for Text<MAX> {
 
 impl<const MAX: usize> PartialEq for Text<MAX> {
     fn eq(&self, other: &Self) -> bool {
-        self.as_bytes() == other.as_bytes()
+        self.cmp(other).is_eq()
     }
 }
 
@@ -131,7 +173,10 @@ impl<const MAX: usize> PartialOrd for Text<MAX> {
 
 impl<const MAX: usize> Ord for Text<MAX> {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.as_bytes().cmp(other.as_bytes())
+        match (&self.0, &other.0) {
+            (Storage::Inline(own), Storage::Inline(other)) => own.words().cmp(other.words()),
+            _ => self.as_bytes().cmp(other.as_bytes()),
+        }
     }
 }
 
@@ -202,3 +247,29 @@ impl fmt::Display for TooLong {
 }
 
 impl core::error::Error for TooLong {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_are_ordered_by_their_bytes() {
+        let names: [&[u8]; 9] = [
+            b"",
+            b"\0",
+            b"a",
+            b"a\0",
+            b"ab",
+            b"b",
+            &[b'a'; 9],
+            &[b'a'; 23],
+            &[b'a'; 24],
+        ];
+        let text = |name| Text::<128>::new(name).unwrap();
+        for (a, b) in names.iter().flat_map(|a| names.map(|b| (*a, b))) {
+            assert_eq!(text(a).cmp(&text(b)), a.cmp(b), "{a:?} {b:?}");
+            assert_eq!(text(a).as_bytes(), a);
+        }
+        assert_eq!(Text::default(), text(b""));
+    }
+}
