@@ -79,14 +79,16 @@ static int send_for(cpg_handle_t handle, struct iovec *iov, double seconds, doub
 	/* wait for messages of the previous size */
 	sleep(1);
 	delivered = 0;
-	double start = now();
+	double start = now(), burst = start;
 	for (unsigned long sent = 0; now() < start + seconds;) {
 		if (rate > 0 && (sent >= (now() - start) * rate || sent >= TIMES_MAX)) {
 			usleep(1000);
+			burst = now();
 			continue;
 		}
+		/* the time that a message waits for room in the daemon's queue counts, too */
 		if (rate > 0)
-			sent_at[sent] = now();
+			sent_at[sent] = start + sent / rate > burst ? start + sent / rate : burst;
 		cs_error_t result = cpg_mcast_joined(handle, CPG_TYPE_AGREED, iov, 1);
 		if (result == CS_OK)
 			sent++;

@@ -127,13 +127,16 @@ async fn send(node: &Node, size: usize, seconds: u32, rate: Option<f64>) -> Resu
     let mut latencies = Vec::new();
     let start = time::Instant::now();
     let sending = async {
-        let mut ticks = time::interval(TICK);
+        let (mut ticks, mut burst) = (time::interval(TICK), start);
         loop {
             if let Some(rate) = rate {
                 while float(accepted.get()) >= start.elapsed().as_secs_f64() * rate {
                     ticks.tick().await;
+                    burst = time::Instant::now();
                 }
-                in_flight.borrow_mut().push_back(time::Instant::now());
+                // The time that a message waits for room in the node's queue counts, too.
+                let due = start + Duration::from_secs_f64(float(accepted.get()) / rate);
+                in_flight.borrow_mut().push_back(due.max(burst));
             }
             if let Err(error) = sender.send(payload.clone()).await {
                 return Failure::new(error);
