@@ -1,6 +1,8 @@
 //! Explanations of splits, for the report's configuration and for others.
 
-use ringwright_sims::explain::{Answer, Cause, File, Question, Remedy, Symptom, explain, find};
+use ringwright_sims::explain::{
+    Answer, Cause, File, Question, Remedy, Symptom, explain, find, rank,
+};
 use ringwright_sims::scenario::REPORT;
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Setup};
@@ -227,6 +229,28 @@ fn halves_need_a_tie_breaker_for_quorum() {
     let (without, with) = (halves(""), halves("  auto_tie_breaker: 1\n"));
     assert!(without.no_quorum > 0 && without.split_brain == 0);
     assert!(with.no_quorum < without.no_quorum && with.split_brain == 0);
+}
+
+#[test]
+fn only_certain_outcomes_get_fewer_schedules() {
+    let mut asked = question(
+        REPORT,
+        Implementation::Corosync2_4_3,
+        Some(Symptom::Alone(1)),
+    );
+    (asked.seeds, asked.stops_early) = (14, true);
+    let ranking = rank(&asked, &|_, _| ());
+    let runs = |name| {
+        ranking
+            .able
+            .iter()
+            .find(|(fault, _)| fault.name == name)
+            .map(|(_, account)| account.counts.runs)
+    };
+    assert_eq!(
+        ["port", "one-pair", "gap-alone"].map(runs),
+        [12, 14, 14].map(Some)
+    );
 }
 
 #[test]

@@ -47,6 +47,21 @@ pub struct Counts {
 }
 
 impl Counts {
+    /// Returns true if all runs had the same effects.
+    pub(super) fn is_uniform(&self) -> bool {
+        let effects = [
+            self.lasting,
+            self.passing,
+            self.apart,
+            self.split_brain,
+            self.two_addresses,
+            self.no_quorum,
+        ];
+        effects
+            .iter()
+            .all(|&count| count == 0 || count == self.runs)
+    }
+
     pub(super) fn merge(&mut self, other: &Self) {
         self.runs += other.runs;
         self.lasting += other.lasting;

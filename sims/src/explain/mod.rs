@@ -56,6 +56,9 @@ use pool::{Job, Progress};
 /// The runs per thousand for which a symptom counts as coming and going. With fewer it is absent, with more it is permanent.
 const VARIES: std::ops::RangeInclusive<u64> = 20..=980;
 
+/// The number of schedules with equal effects after which a permanent misconfiguration's outcome is certain.
+const CERTAIN: u64 = 12;
+
 /// The question.
 #[derive(Clone, Debug)]
 pub struct Question {
@@ -77,6 +80,8 @@ pub struct Question {
     pub ruled_out: Vec<Cause>,
     /// The number of schedules for each class of fault; a tenth for packets that are too long.
     pub seeds: u64,
+    /// Stop after twelve schedules of a permanent misconfiguration if they all have the same effects. Default false.
+    pub stops_early: bool,
     /// The minimum number of schedules, over all classes, with which the combined remedies are proven.
     pub proof: u64,
 }
@@ -166,6 +171,7 @@ impl Question {
             supported: Vec::new(),
             ruled_out: Vec::new(),
             seeds,
+            stops_early: false,
             proof: 0,
         }
     }
@@ -246,9 +252,7 @@ fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) ->
         };
     }
     let faults: Vec<&'static Fault> = question.faults().collect();
-    let jobs = faults.iter().map(|&fault| Job::plain(question, fault));
-    let jobs: Vec<Job> = jobs.collect();
-    let accounts = pool::run(&jobs, progress, memory);
+    let accounts = accounts(question, &faults, progress, memory);
     let (mut able, unable): (Vec<_>, Vec<_>) = faults
         .into_iter()
         .zip(accounts)
@@ -260,6 +264,35 @@ fn ranking(question: &Question, progress: &Progress<'_>, memory: &mut Memory) ->
         able,
         unable,
     }
+}
+
+/// Runs the schedules of each class, and fewer where the outcome is certain.
+fn accounts(
+    question: &Question,
+    faults: &[&'static Fault],
+    progress: &Progress<'_>,
+    memory: &mut Memory,
+) -> Vec<Account> {
+    let first = |&fault: &&'static Fault| {
+        let job = Job::with(question, fault, &[]);
+        let may_stop = question.stops_early && fault.circumstance == Circumstance::Standing;
+        job.up_to(if may_stop { CERTAIN } else { u64::MAX })
+    };
+    let jobs: Vec<Job> = faults.iter().map(first).collect();
+    let mut accounts = pool::run(&jobs, progress, memory);
+    let rest = |(&fault, account): (&&'static Fault, &Account)| {
+        let job = Job::with(question, fault, &[]).after(account.counts.runs);
+        job.up_to(if account.counts.is_uniform() {
+            0
+        } else {
+            u64::MAX
+        })
+    };
+    let jobs: Vec<Job> = faults.iter().zip(&accounts).map(rest).collect();
+    for (account, more) in accounts.iter_mut().zip(pool::run(&jobs, progress, memory)) {
+        account.merge(more);
+    }
+    accounts
 }
 
 /// Answers a question in full: with the shortest schedule of each class, and all remedies, proven. `progress` is called as by [`rank`].
@@ -280,12 +313,7 @@ pub fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ans
             remedied: Remedied::default(),
         };
     }
-    let before = total(
-        able.iter()
-            .chain(&unable)
-            .map(|(fault, account)| (*fault, account)),
-    );
-    let remedied = remedied(question, before, &progress, &mut memory);
+    let remedied = remedied(question, able.iter().chain(&unable), &progress, &mut memory);
     Answer {
         baseline,
         by_itself,
@@ -293,16 +321,6 @@ pub fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ans
         unable,
         remedied,
     }
-}
-
-fn total<'a>(accounts: impl Iterator<Item = (&'static Fault, &'a Account)>) -> Counts {
-    let mut counts = Counts::default();
-    for (fault, account) in accounts {
-        if fault.cause != Cause::Files {
-            counts.merge(&account.counts);
-        }
-    }
-    counts
 }
 
 /// Returns a rank that is higher the better the fault explains the symptom.
@@ -364,7 +382,7 @@ fn detail(
             .into_iter()
             .chain(quorum)
         {
-            jobs.push(Job::with(question, fault, &[remedy]));
+            jobs.push(Job::with(question, fault, &[remedy]).up_to(counts.runs));
             remedies.push((place, remedy));
         }
     }
@@ -403,9 +421,9 @@ fn ranked_of(question: &Question, fault: &'static Fault, account: Account) -> Ra
 }
 
 /// Runs every class again with all preventive remedies. Faults with differing files are left out, as the files are then the same.
-fn remedied(
+fn remedied<'a>(
     question: &Question,
-    before: Counts,
+    accounts: impl Iterator<Item = &'a (&'static Fault, Account)>,
     progress: &Progress<'_>,
     memory: &mut Memory,
 ) -> Remedied {
@@ -414,15 +432,21 @@ fn remedied(
         .into_iter()
         .chain(beforehand)
         .collect();
-    let faults = question.faults();
-    let faults: Vec<&'static Fault> = faults.filter(|fault| fault.cause != Cause::Files).collect();
-    let mut proven = question.clone();
-    let each = question.proof.div_ceil(faults.len().max(1) as u64);
-    proven.seeds = question.seeds.max(each);
-    let jobs: Vec<Job> = faults
-        .into_iter()
-        .map(|fault| Job::with(&proven, fault, &remedies))
+    let accounts: Vec<_> = accounts
+        .filter(|(fault, _)| fault.cause != Cause::Files)
         .collect();
+    let mut before = Counts::default();
+    for (_, account) in &accounts {
+        before.merge(&account.counts);
+    }
+    // Each class has the same share of the schedules as before.
+    let times = question.proof.div_ceil(before.runs.max(1)).max(1);
+    let mut proven = question.clone();
+    proven.seeds *= times;
+    let job = |(fault, account): &(&'static Fault, Account)| {
+        Job::with(&proven, fault, &remedies).up_to(account.counts.runs * times)
+    };
+    let jobs: Vec<Job> = accounts.into_iter().map(job).collect();
     let mut after = Counts::default();
     for account in pool::run(&jobs, progress, memory) {
         after.merge(&account.counts);

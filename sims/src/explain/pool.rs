@@ -1,5 +1,6 @@
 //! Runs schedules on all cores. The results don't depend on the number of cores.
 
+use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
@@ -9,7 +10,7 @@ use super::memory::Memory;
 use super::{Cause, Fault, Question, Remedy};
 
 /// The number of schedules that a thread takes at a time.
-const CHUNK: u64 = 25;
+const CHUNK: u64 = 10;
 
 /// A lost message is requested thousands of times, so such a schedule takes as long as this many others.
 const PACKET_SIZE_COST: u64 = 10;
@@ -19,23 +20,34 @@ pub(super) struct Job {
     question: Question,
     fault: &'static Fault,
     remedies: Vec<Remedy>,
+    seeds: Range<u64>,
 }
 
 impl Job {
-    pub(super) fn plain(question: &Question, fault: &'static Fault) -> Self {
-        Self::with(question, fault, &[])
-    }
-
     pub(super) fn with(question: &Question, fault: &'static Fault, remedies: &[Remedy]) -> Self {
-        let mut question = question.with(remedies);
-        if fault.cause == Cause::PacketSize {
-            question.seeds = question.seeds.div_ceil(PACKET_SIZE_COST);
-        }
+        let cost = if fault.cause == Cause::PacketSize {
+            PACKET_SIZE_COST
+        } else {
+            1
+        };
         Self {
-            question,
+            question: question.with(remedies),
             fault,
             remedies: remedies.to_vec(),
+            seeds: 0..question.seeds.div_ceil(cost),
         }
+    }
+
+    /// Leaves out the first `count` schedules.
+    pub(super) fn after(mut self, count: u64) -> Self {
+        self.seeds.start = count;
+        self
+    }
+
+    /// Leaves out all but the first `count` schedules.
+    pub(super) fn up_to(mut self, count: u64) -> Self {
+        self.seeds.end = self.seeds.end.min(count);
+        self
     }
 }
 
@@ -65,15 +77,13 @@ pub(super) fn run(jobs: &[Job], progress: &Progress<'_>, memory: &mut Memory) ->
     let results: Vec<_> = results.collect();
     let mut chunks = Vec::new();
     for (place, job) in jobs.iter().enumerate() {
-        let mut from = 0;
-        while from < job.question.seeds {
-            let to = (from + CHUNK).min(job.question.seeds);
+        let mut from = job.seeds.start;
+        while from < job.seeds.end {
+            let to = (from + CHUNK).min(job.seeds.end);
             chunks.push((place, from..to));
+            progress.total.fetch_add(to - from, Ordering::Relaxed);
             from = to;
         }
-        progress
-            .total
-            .fetch_add(job.question.seeds, Ordering::Relaxed);
     }
     let accounts: Vec<Mutex<Account>> = jobs.iter().map(|_| Mutex::default()).collect();
     let next = AtomicUsize::new(0);

@@ -51,7 +51,7 @@ pub(crate) struct Explain {
     /// Implementation to simulate: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7, ringwright, or all
     #[arg(long = "as", value_name = "PROGRAM", default_value = "corosync-3.1.7")]
     implementation: Implementations,
-    /// Schedules per class of fault [default: 40 for up to three nodes, fewer for more nodes, as each takes longer]
+    /// Schedules per class of fault [default: 40 for up to three nodes, fewer for more nodes or if the outcome is certain]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     /// Show every detail: facts, all causes, their shortest schedules, and the remedies with proof

@@ -64,6 +64,7 @@ fn question(
     let mut question = Question::new(setup, symptom, seeds);
     question.steady = args.steady;
     question.proof = proof;
+    question.stops_early = args.seeds.is_none();
     if let Some(evidence) = evidence {
         let of = |letters: Vec<char>| {
             let causes = Cause::ALL.into_iter();

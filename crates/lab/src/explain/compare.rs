@@ -15,7 +15,7 @@ pub(super) fn answers(out: &mut dyn Write, explained: &[Explanation]) -> io::Res
     writeln!(out, "{HEADING}{}{HEADING:#}", question_text(first))?;
     writeln!(
         out,
-        "{} nodes, {} schedules of each class of fault; in brackets: two sides quorate at once\n",
+        "{} nodes, up to {} schedules of each class of fault; in brackets: two sides quorate at once\n",
         first.nodes.0.len(),
         first.question.seeds
     )?;

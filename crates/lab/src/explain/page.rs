@@ -60,7 +60,7 @@ fn answer(page: &mut Page, explained: &Explanation) {
         names.join(", ")
     ));
     page.text(&format!(
-        "Token timeout {} ms; {} schedules of each class of fault. Without any fault: {}.",
+        "Token timeout {} ms; up to {} schedules of each class of fault. Without any fault: {}.",
         question.token.as_millis(),
         question.seeds,
         explained.nodes.shown(&answer.baseline).join("; ")

@@ -66,7 +66,7 @@ fn head(out: &mut dyn Write, explained: &Explanation) -> io::Result<()> {
     let token = question.token.as_millis();
     writeln!(
         out,
-        "{} nodes, {}, token timeout {token} ms, {} schedules of each fault\n",
+        "{} nodes, {}, token timeout {token} ms, up to {} schedules of each fault\n",
         nodes.0.len(),
         implementation(question.implementation),
         question.seeds
