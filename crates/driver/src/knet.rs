@@ -29,6 +29,8 @@ pub struct Knet {
     links: Links,
     /// True while the cluster changes to the credentials of a new configuration.
     is_rekeying: bool,
+    /// True once sockets have been bound.
+    was_bound: bool,
     addresses: Addresses,
     /// Changed links, shared with the node's clone of this transport.
     pending: Arc<Mutex<Option<Links>>>,
@@ -61,6 +63,7 @@ impl Knet {
                 credentials,
             },
             is_rekeying: false,
+            was_bound: false,
             addresses: Addresses::default(),
             pending: Arc::default(),
         })
@@ -110,7 +113,9 @@ impl Transport for Knet {
     type Socket = KnetSocket;
 
     async fn bind(&mut self) -> io::Result<KnetSocket> {
-        KnetSocket::bind(self)
+        let socket = KnetSocket::bind(self)?;
+        self.was_bound = true;
+        Ok(socket)
     }
 
     fn reconfigure(&mut self, _: &Config, socket: Option<&mut KnetSocket>) {

@@ -57,6 +57,8 @@ pub(crate) struct Host {
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
+    /// True if the node has sent a message while this one waited to join.
+    pub(crate) has_sent: bool,
 }
 
 impl Host {
@@ -72,6 +74,7 @@ impl Host {
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,
             checked: None,
+            has_sent: false,
         }
     }
 

@@ -201,10 +201,9 @@ impl Link {
         self.pongs > 0 && now - self.heard < self.timing.ping_interval / 4
     }
 
-    /// Returns true if the node has sent a message on this link, or has got enough pongs to do so.
+    /// Returns true if the node has got enough pongs to bring up its end of the link.
     pub(crate) fn is_up_at_peer(&self) -> bool {
-        self.stats.received.data.packets > 0
-            || self.stats.sent.pong.packets > self.timing.pong_count.into()
+        self.stats.sent.pong.packets > self.timing.pong_count.into()
     }
 
     pub(crate) fn bring_up(&mut self, now: Instant) {

@@ -496,7 +496,8 @@ fn a_starting_node_does_not_wait_for_a_peer_that_fell_silent() {
 #[test]
 fn a_member_with_new_sockets_does_not_wait() {
     let mut network = with_slow_peer();
-    network.send(1, Target::Node(NodeId(2)), "token");
-    network.run(MILLIS);
-    assert_eq!(network.texts(2), ["token"]);
+    let resumed = network.nodes.remove(&1).unwrap().resumed();
+    network.nodes.insert(1, resumed);
+    network.run(MILLIS * 50);
+    assert_eq!(network.up(1), [(2, 0), (3, 0)]);
 }

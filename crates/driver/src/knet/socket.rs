@@ -170,9 +170,14 @@ impl KnetSocket {
         let clock = Clock::start()?;
         let slots = Slots::new(knet.links.credentials.as_ref(), &seed);
         let protocol = Protocol::new(clock.now(), knet.links.config.clone(), slots);
+        let protocol = protocol.map_err(io::Error::other)?;
         Ok(Self {
             layer: Layer {
-                protocol: protocol.map_err(io::Error::other)?,
+                protocol: if knet.was_bound {
+                    protocol.resumed()
+                } else {
+                    protocol
+                },
                 clock,
                 outgoing: Vec::new(),
                 sent: 0,

@@ -4,12 +4,16 @@
 //! that link, and the whole ring would stall.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use ringwright_totem::Instant;
 
 use super::Knet;
 use crate::host::Host;
 use crate::link::Link;
+
+/// After a quick restart, libknet may still send for a moment before it takes the link down because the port was closed.
+const REFUSAL_DELAY: Duration = Duration::from_millis(500);
 
 /// Returns true if the node answers pings, but its end of every link is probably still down.
 fn is_awaited(host: &Host, now: Instant, started: Instant) -> bool {
@@ -20,10 +24,25 @@ fn is_awaited(host: &Host, now: Instant, started: Instant) -> bool {
             .saturating_mul(link.timing.pong_count.saturating_add(2));
         link.is_answering(now) && now - started < longest
     };
-    host.links.iter().any(may_come_up) && !host.links.iter().any(Link::is_up_at_peer)
+    // A node advertises its routes as soon as its link is up.
+    let accepts =
+        host.has_sent || !host.routes.is_empty() || host.links.iter().any(Link::is_up_at_peer);
+    host.links.iter().any(may_come_up) && !accepts
 }
 
 impl Knet {
+    /// The host at `index` has sent a message, so its link is up.
+    pub(super) fn note_data(&mut self, now: Instant, index: usize, is_broadcast: bool) {
+        let Some(started) = self.joining else { return };
+        if is_broadcast {
+            self.hosts[index].has_sent |= now - started >= REFUSAL_DELAY;
+            self.join_if_accepted(now);
+        } else {
+            // A token: the ring hasn't noticed the restart, and stalls until this node joins.
+            self.join(now);
+        }
+    }
+
     /// Ends the wait once a link could come up and no peer is awaited.
     pub(super) fn join_if_accepted(&mut self, now: Instant) {
         let Some(started) = self.joining else { return };
@@ -37,7 +56,7 @@ impl Knet {
     }
 
     /// Ends the wait, and brings up the links that are ready.
-    pub(super) fn join(&mut self, now: Instant) {
+    fn join(&mut self, now: Instant) {
         if self.joining.take().is_none() {
             return;
         }

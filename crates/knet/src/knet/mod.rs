@@ -63,11 +63,23 @@ impl Knet {
             sealed: Vec::new(),
             next_routes: now,
             renumbered: VecDeque::new(),
-            joining: Some(now),
+            // With a single peer, there is no ring to stall.
+            joining: (config.nodes.keys().filter(|id| **id != config.me).count() > 1)
+                .then_some(now),
             config: config.clone(),
         };
         knet.reconfigure(now, config)?;
         Ok(knet)
+    }
+
+    /// Declares that the node was running before with other sockets, such as before its address went away for a moment. It then doesn't
+    /// wait for its peers to bring up their links, which a starting node does.
+    #[must_use]
+    pub fn resumed(self) -> Self {
+        Self {
+            joining: None,
+            ..self
+        }
     }
 
     /// Handles an input. An invalid input is an error and changes nothing. Drain all outputs before the next input.

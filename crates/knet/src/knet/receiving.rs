@@ -72,12 +72,7 @@ impl Knet {
             Body::Data(data) => {
                 received.data.add(len);
                 let number = path.number;
-                if data.broadcast {
-                    self.join_if_accepted(now);
-                } else {
-                    // A token: this node is already a member, and has only opened new sockets.
-                    self.join(now);
-                }
+                self.note_data(now, index, data.broadcast);
                 self.admit(now, index, number)?;
                 self.data(index, &data)?;
             }

@@ -27,8 +27,6 @@ impl Knet {
             Target::All => 0..self.hosts.len(),
             Target::Node(node) => {
                 let index = self.find(node).ok_or(Rejected::Node(node))?;
-                // A token: this node is already a member, and has only opened new sockets.
-                self.join(now);
                 index..index + 1
             }
         };
