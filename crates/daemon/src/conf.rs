@@ -67,7 +67,8 @@ pub(super) async fn find(
 ) -> Result<LocalNode, Failure> {
     let path = options.config.display();
     let mut is_warned = false;
-    let mut read = modified(&options.config);
+    // The file may have changed again while the last node left its ring.
+    let mut read = modified(&options.config).filter(|_| first);
     if first {
         resolve(&mut config).await?;
     }
