@@ -41,6 +41,17 @@ impl Control {
         connection.answer()?.ok_or_else(|| connection.hung_up())
     }
 
+    /// As [`Control::ask`], but fails if the answer takes longer than `limit`.
+    pub fn ask_within<T: DeserializeOwned>(
+        &self,
+        request: &Request,
+        limit: Duration,
+    ) -> Result<T, Failure> {
+        let mut connection = self.connect(request)?;
+        connection.input.get_ref().set_read_timeout(Some(limit))?;
+        connection.answer()?.ok_or_else(|| connection.hung_up())
+    }
+
     /// Returns the cluster's resources as agreed by its members.
     pub fn resources(&self) -> Result<Resources, Failure> {
         self.ask(&Request::Resources { wait_members: None })
@@ -51,12 +62,11 @@ impl Control {
     pub fn wait_idle(&self, limit: Duration) -> Result<Resources, Failure> {
         let nodes = self.resources()?.nodes;
         let members = nodes.iter().filter(|node| node.state == NodeState::Online);
-        let mut connection = self.connect(&Request::Resources {
-            wait_members: Some(members.count()),
-        })?;
-        let stream = connection.input.get_ref();
-        stream.set_read_timeout(Some(limit.max(Duration::from_secs(1))))?;
-        connection.answer()?.ok_or_else(|| connection.hung_up())
+        let wait_members = Some(members.count());
+        self.ask_within(
+            &Request::Resources { wait_members },
+            limit.max(Duration::from_secs(1)),
+        )
     }
 
     /// Returns the cluster's name, if its corosync.conf has one.

@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::net::SocketAddr;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::Args;
 use ringwright_command::Failure;
@@ -15,6 +16,9 @@ use crate::metrics::{self, Snapshot};
 
 /// The format that Prometheus reads.
 const FORMAT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+
+/// A daemon that doesn't answer within this time hangs. Prometheus must learn that before its scrape times out.
+const TIME_LIMIT: Duration = Duration::from_secs(1);
 
 /// Serve this node's metrics to Prometheus, by default on port 9664 of the loopback interface
 ///
@@ -63,18 +67,19 @@ impl Metrics {
         Ok(ExitCode::SUCCESS)
     }
 
-    /// Queries the daemon. Without one, `ringwright_up` is 0 and all other metrics are missing.
+    /// Queries the daemon. Without an answer, `ringwright_up` is 0 and all other metrics are missing.
     fn text(&self) -> String {
         let stats = Request::Cmap {
             stats: true,
             prefixes: vec!["stats.srp.".into()],
         };
+        let resources = Request::Resources { wait_members: None };
         let ask = || {
             Ok::<_, Failure>(Snapshot {
-                quorum: self.control.ask(&Request::Quorum)?,
-                links: self.control.ask(&Request::Links)?,
-                stats: self.control.ask(&stats)?,
-                resources: self.control.resources().ok(),
+                quorum: self.control.ask_within(&Request::Quorum, TIME_LIMIT)?,
+                links: self.control.ask_within(&Request::Links, TIME_LIMIT)?,
+                stats: self.control.ask_within(&stats, TIME_LIMIT)?,
+                resources: self.control.ask_within(&resources, TIME_LIMIT).ok(),
             })
         };
         metrics::text(ask().ok().as_ref())
