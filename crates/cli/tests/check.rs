@@ -598,10 +598,8 @@ fn k3s_options_come_from_directories_and_units() {
         &format!("{common}cluster-init: true\ntoken: x\nnode-ip: 10.0.0.1\n"),
     );
     write("one/k3s.yaml", "apiVersion: v1\n");
-    write(
-        "two/config.yaml",
-        &format!("\u{feff}{common}node-ip: 10.0.0.2\n"),
-    );
+    write("two/config.yaml", &format!("\u{feff}{common}"));
+    write("two/config.yaml.d/10-address.yaml", "node-ip: 10.0.0.2\n");
     let unit = "[Service]\nEnvironmentFile=-/etc/systemd/system/k3s.service.env\nExecStart=/usr/local/bin/k3s \\\n    server \\\n\t";
     write(
         "two/k3s.service",

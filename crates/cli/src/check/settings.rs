@@ -12,6 +12,9 @@ use super::sanitized;
 /// A stop of more seconds than this is worth a warning: watchdogs reset a host whose cluster stands still for too long.
 const WATCHDOG: f64 = 30.0;
 
+/// Default of `quorum.device.sync_timeout` in seconds.
+const SYNC_TIMEOUT: f64 = 30.0;
+
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
 /// the effect of a lost node.
 pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::Result<()> {
@@ -79,7 +82,16 @@ fn losses(config: &Config) -> String {
             "{stops}; without a quorum provider, every part of a split cluster continues"
         );
     }
-    let options = config.quorum_options();
+    let mut options = config.quorum_options();
+    if let Some(device) = options.device {
+        let wait = device
+            .sync_timeout
+            .map_or(SYNC_TIMEOUT, |ms| f64::from(ms) / 1000.0);
+        stops = format!("{stops}, then up to {wait:.0} s for the quorum device");
+        let is_ffsplit = config.cmap.text("quorum.device.net.algorithm") == Some("ffsplit");
+        // corosync-qdevice doesn't start with other votes.
+        options.device = Some(device).filter(|_| !is_ffsplit || device.votes == Some(1));
+    }
     if options.two_node != 0 && count > 2 {
         return format!("{stops}; with `two_node`, one or two isolated nodes also continue");
     }
@@ -158,6 +170,24 @@ mod tests {
         };
         assert!(of(28).contains("43.8 s when one is lost (longer than some watchdogs wait)"));
         assert!(!of(3).contains("watchdog"));
+    }
+
+    #[test]
+    fn a_quorum_device_adds_its_wait_and_votes_only_if_it_starts() {
+        let of = |votes: &str| {
+            let nodes = "node {\nnodeid: 1\nring0_addr: 10.0.0.1\n}\nnode {\nnodeid: 2\nring0_addr: 10.0.0.2\n}\n";
+            let device =
+                format!("device {{\nmodel: net\n{votes}net {{\nalgorithm: ffsplit\n}}\n}}\n");
+            let quorum = format!("quorum {{\nprovider: corosync_votequorum\n{device}}}\n");
+            let text = format!("totem {{\nversion: 2\n}}\nnodelist {{\n{nodes}}}\n{quorum}");
+            losses(&ringwright_config::parse("corosync.conf", text).config)
+        };
+        assert!(
+            of("votes: 1\n").ends_with(
+                "then up to 30 s for the quorum device, and survives the loss of any one"
+            )
+        );
+        assert!(of("").ends_with("can't lose any"));
     }
 
     #[test]

@@ -13,9 +13,6 @@ pub(super) struct Unsupported {
     pub(super) reason: String,
 }
 
-const DEVICE: &str =
-    "quorum.device: corosync-qdevice is not supported yet, so the device's votes are missing";
-
 /// Returns the reasons for all files that corosync accepts, in the order of the files.
 pub(super) fn unsupported(cluster: &Cluster, version: Option<CorosyncVersion>) -> Vec<Unsupported> {
     let is_accepted = |parsed: &Parsed| {
@@ -27,13 +24,11 @@ pub(super) fn unsupported(cluster: &Cluster, version: Option<CorosyncVersion>) -
     let reasons = files
         .filter(|(_, parsed)| is_accepted(parsed))
         .flat_map(|(file, parsed)| {
-            let config = &parsed.config;
-            let errors = from_conf::unsupported(config);
-            let device = config.quorum_options().device.map(|_| DEVICE.to_owned());
-            let reasons = errors.iter().map(ToString::to_string).chain(device);
-            reasons
-                .map(move |reason| Unsupported { file, reason })
-                .collect::<Vec<_>>()
+            let errors = from_conf::unsupported(&parsed.config).into_iter();
+            errors.map(move |error| Unsupported {
+                file,
+                reason: error.to_string(),
+            })
         });
     reasons.collect()
 }

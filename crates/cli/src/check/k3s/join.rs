@@ -1,5 +1,6 @@
 //! Checks the server to join: `server: https://ADDRESS:6443`.
 
+use std::iter::successors;
 use std::net::IpAddr;
 
 use ringwright_config::Severity;
@@ -38,15 +39,14 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
         );
         return report(&server.name, Severity::Error, text);
     }
-    let names = [
-        "node-ip",
-        "node-external-ip",
-        "advertise-address",
-        "node-name",
-    ];
-    let other = servers
-        .iter()
-        .find(|other| names.iter().any(|name| other.has(name, host)));
+    let other = find(servers, host);
+    if floating != Some(host)
+        && is_in_circle(server, servers)
+        && servers.iter().any(|other| other.is("cluster-init"))
+    {
+        let text = "`server` leads in a circle, and never to the server with `cluster-init`; write that one's address";
+        report(&server.name, Severity::Error, text.into());
+    }
     let is_known = other.is_some() || floating == Some(host);
     if !is_known {
         check_unknown_host(server, servers, host, report);
@@ -63,6 +63,30 @@ pub(super) fn check(server: &Server, servers: &[Server], floating: Option<&str>,
     if let Some((severity, text)) = target.url_error(port, severity) {
         report(&server.name, severity, text);
     }
+}
+
+fn find<'a>(servers: &'a [Server], host: &str) -> Option<&'a Server> {
+    let names = [
+        "node-ip",
+        "node-external-ip",
+        "advertise-address",
+        "node-name",
+    ];
+    servers
+        .iter()
+        .find(|other| names.iter().any(|name| other.has(name, host)))
+}
+
+/// Returns true if a server joins one that, directly or through others, joins it.
+fn is_in_circle(server: &Server, servers: &[Server]) -> bool {
+    let next = |from: &&Server| {
+        let url = from.first("server").filter(|_| !from.is("cluster-init"))?;
+        find(servers, &Target::parse(url).host)
+    };
+    let joined = successors(next(&server), next);
+    joined
+        .take(servers.len())
+        .any(|other| std::ptr::eq(other, server))
 }
 
 /// Reports a host that is neither one of the servers nor named in their certificates.

@@ -9,6 +9,7 @@ mod shared;
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -20,6 +21,9 @@ use read::{Server, plain, servers};
 
 /// Minimum number of servers for a datastore that survives the loss of one.
 const SERVERS_MIN: usize = 3;
+
+/// The address of the first interface of every `VirtualBox` guest.
+const NAT_ADDRESS: &str = "10.0.2.15";
 
 #[derive(Debug)]
 struct Finding {
@@ -104,10 +108,27 @@ fn own_address<'a>(
                 "`node-ip` is the floating address {own}, which moves away; write the machine's own"
             );
             report(name, Severity::Error, text);
+        } else if own.parse::<IpAddr>().is_err() {
+            report(
+                name,
+                Severity::Error,
+                format!("`node-ip` {own} is not an IP address"),
+            );
+        } else if own == NAT_ADDRESS {
+            let text = format!(
+                "`node-ip` {own} is VirtualBox's NAT address, which no other machine reaches; write that of the shared network"
+            );
+            report(name, Severity::Error, text);
         } else if let Some(other) = owners.insert(format!("node-ip {own}"), name) {
             let text = format!("`node-ip` {own} is also that of {other}; write the machine's own");
             report(name, Severity::Error, text);
         }
+    }
+    if let Some(floating) = floating.filter(|floating| server.has("advertise-address", floating)) {
+        let text = format!(
+            "`advertise-address` is the floating address {floating}: pods and agents no longer find each server; remove it"
+        );
+        report(name, Severity::Warning, text);
     }
     if server.first("flannel-iface").is_none() && server.first("flannel-backend") != Some("none") {
         let text = "no `flannel-iface`: pods talk over the interface of the default route; write the one that has the `node-ip`";
@@ -246,6 +267,22 @@ mod tests {
             (
                 [ONE, TWO, &THREE.replace("- 192.168.56.56\n", "")],
                 "3: `tls-san` lacks the floating address",
+            ),
+            (
+                [ONE, &TWO.replace("192.168.56.3", "10.0.2.15"), THREE],
+                "2: `node-ip` 10.0.2.15 is VirtualBox's",
+            ),
+            (
+                [ONE, &TWO.replace("56.3", "56.300"), THREE],
+                "2: `node-ip` 192.168.56.300 is not an IP",
+            ),
+            (
+                [
+                    ONE,
+                    &TWO.replace("56.2", "56.4"),
+                    &THREE.replace("56.2", "56.3"),
+                ],
+                "2: `server` leads in a circle",
             ),
             (
                 [ONE, ONE, THREE],

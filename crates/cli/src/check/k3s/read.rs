@@ -65,6 +65,21 @@ fn directory(path: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
+/// Reads the files in `config.yaml.d` beside `config.yaml`. Later ones take precedence.
+fn drop_ins(path: &Path) -> Result<Vec<File>, Failure> {
+    let entries = fs::read_dir(format!("{}.d", path.display()))
+        .into_iter()
+        .flatten()
+        .flatten();
+    let is_yaml = |path: &PathBuf| {
+        path.extension()
+            .is_some_and(|ending| ending == "yaml" || ending == "yml")
+    };
+    let mut paths: Vec<_> = entries.map(|entry| entry.path()).filter(is_yaml).collect();
+    paths.sort();
+    ringwright_command::read(&paths)
+}
+
 /// Reads the servers' files. `config.yaml` and `k3s.service` in the same directory are one server's.
 pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
     let mut servers: Vec<(Option<PathBuf>, Server)> = Vec::new();
@@ -72,7 +87,10 @@ pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
         let path = Path::new(&file.name);
         let is_own = FILE_NAMES.iter().any(|own| path.ends_with(own));
         let directory = path.parent().filter(|_| is_own).map(Path::to_owned);
-        let server = Server::read(&file)?;
+        let mut server = Server::read(&file)?;
+        for more in drop_ins(path)? {
+            server.add_all(Server::read(&more)?);
+        }
         let same = |(other, _): &&mut (Option<PathBuf>, Server)| {
             directory.is_some() && *other == directory
         };
@@ -224,7 +242,7 @@ impl Server {
         values.extend(parts.map(plain));
     }
 
-    /// Adds the options of the unit, which take precedence over those of `config.yaml`.
+    /// Adds the options of the unit or of a drop-in file, which take precedence over those of `config.yaml`.
     fn add_all(&mut self, other: Self) {
         for (key, values) in other.values {
             self.values.entry(key).or_default().splice(..0, values);
