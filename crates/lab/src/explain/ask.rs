@@ -61,6 +61,12 @@ fn question(
         .map(|text| symptom(text, &nodes))
         .transpose()?;
     let (seeds, proof) = schedules(args, nodes.0.len() as u64);
+    if nodes.0.len() as u64 > LARGE {
+        anstream::eprintln!(
+            "Simulating {} nodes takes a while. With logs, the answer comes at once.",
+            nodes.0.len()
+        );
+    }
     let mut question = Question::new(setup, symptom, seeds);
     question.steady = args.steady;
     question.proof = proof;
@@ -173,6 +179,9 @@ fn findings(cluster: &Cluster, implementation: Implementation) -> Vec<&'static R
     findings
 }
 
+/// A cluster with more nodes than this takes many seconds to simulate.
+const LARGE: u64 = 8;
+
 /// All remedies together are tested on this many times more schedules.
 const PROOF: u64 = 25;
 
@@ -180,7 +189,9 @@ const PROOF: u64 = 25;
 /// number of nodes.
 fn schedules(args: &ExplainArgs, nodes: u64) -> (u64, u64) {
     let fewer = |of: u64| of * 9 / (nodes * nodes).max(9);
-    let seeds = args.seeds.unwrap_or_else(|| fewer(40).max(10));
+    let seeds = args
+        .seeds
+        .unwrap_or_else(|| fewer(40).max(if nodes > LARGE { 2 } else { 10 }));
     (seeds, seeds * PROOF)
 }
 
