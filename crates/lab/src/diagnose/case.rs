@@ -18,8 +18,12 @@ use super::tools::Quorum;
 pub(super) const TOGETHER: f64 = 15.0;
 
 /// Links that go down at least this fraction of the logged silence before the token warning were refused: a running host refuses packets
-/// for a dead process at once. Packets to an unreachable host vanish, which knet notices later: at 0.67 of that time at most.
+/// for a dead process at once. Packets to an unreachable host vanish, which knet notices later: at [`DROPPED`] of that time at most.
 const REFUSED: f64 = 0.75;
+const DROPPED: f64 = 0.67;
+
+/// A ring that lasts this many seconds is no step of one outage.
+const WHOLE_MIN: f64 = 5.0;
 
 /// Nodes that are separated from the others.
 #[derive(Clone, Debug)]
@@ -328,16 +332,7 @@ impl Case {
 
     /// Returns true if all nodes are in one ring again, according to the latest output.
     pub(super) fn is_healed(&self) -> bool {
-        let shown = |host: &Host| match host.last_quorum() {
-            Some((_, quorum)) => quorum
-                .all()
-                .map(|members| members.keys().copied().collect()),
-            None => host.log.iter().rev().find_map(|entry| match &entry.event {
-                LogEvent::Members(members) => Some(members.clone()),
-                _ => None,
-            }),
-        };
-        let mut shown = self.hosts.iter().filter_map(shown).peekable();
+        let mut shown = self.hosts.iter().filter_map(Host::members).peekable();
         shown.peek().is_some() && shown.all(|members: BTreeSet<u32>| members == self.nodes)
     }
 
@@ -348,6 +343,19 @@ impl Case {
             (Some(at), Some(outage)) => (-TOGETHER..=seconds).contains(&outage.since(at)),
             _ => true,
         }
+    }
+
+    /// Returns true if all nodes were in one ring between this and the outage, which therefore has another cause.
+    pub(super) fn is_over(&self, at: Option<Moment>) -> bool {
+        let Some((at, lost)) = at.zip(self.outage.as_ref().and_then(|outage| outage.at)) else {
+            return false;
+        };
+        let is_whole =
+            |event: &LogEvent| matches!(event, LogEvent::Members(all) if *all == self.nodes);
+        let rings = self.hosts.iter().flat_map(|host| host.entries(is_whole));
+        rings
+            .filter_map(|ring| ring.at)
+            .any(|ring| ring >= at && lost.since(ring) >= WHOLE_MIN)
     }
 
     /// Returns when another node first noticed, before the outage, that a link to this one was down.
@@ -386,7 +394,7 @@ impl Case {
                         else {
                             continue;
                         };
-                        let is_refused = to.since(from) * 1000.0 >= silence * REFUSED;
+                        let is_refused = is_refused(from, to, *silence);
                         if found.is_none_or(|(known, _)| is_refused && !known) {
                             found = Some((is_refused, entry.place));
                         }
@@ -396,6 +404,17 @@ impl Case {
             }
         }
         found
+    }
+}
+
+/// Returns true if a link went down so long before the warning about this silence that packets were refused.
+fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
+    let gap = warned.since(down) * 1000.0;
+    // Times without fractions may be almost a second closer than they look.
+    if down.0.fract() == 0.0 && warned.0.fract() == 0.0 {
+        gap - 1000.0 >= silence * DROPPED
+    } else {
+        gap >= silence * REFUSED
     }
 }
 

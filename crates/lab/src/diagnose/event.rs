@@ -6,6 +6,7 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 
 use super::line::{Line, REFUSED};
+use super::qdevice::DeviceError;
 use super::tools::pattern;
 
 /// An event of the cluster, from a log message. Nodes are given by id.
@@ -51,9 +52,10 @@ pub(super) enum LogEvent {
     InterfaceGone,
     /// The node's link has no carrier or no address; ringwright waits for it.
     Unplugged,
-    /// A packet can't be read: its sender and its length, if the line names them.
+    /// A packet can't be read: its sender, the sender's port and its length, if the line names them.
     Unreadable {
         sender: Option<String>,
+        port: Option<u16>,
         len: Option<u32>,
     },
     /// The digest of a packet is that of another key or hash.
@@ -82,6 +84,8 @@ pub(super) enum LogEvent {
     WaitsForDevice,
     /// The device daemon does not reach its server.
     DeviceUnreachable,
+    /// The device daemon fails for another reason.
+    DeviceFails(&'static DeviceError),
     /// A node requests a reload on all nodes.
     Reload(u32),
     /// This node refused the reload, with the reason.
@@ -189,11 +193,12 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             Some(LogEvent::InterfaceGone)
         }),
         (
-            r"Unable to decrypt packet from \[?([^\]\s]+?)\]?:\d+ (?:\(size (\d+)\))?",
+            r"Unable to decrypt packet from \[?([^\]\s]+?)\]?:(\d+) (?:\(size (\d+)\))?",
             |it| {
                 Some(LogEvent::Unreadable {
                     sender: Some(it[1].to_owned()),
-                    len: it.get(2).and_then(|len| len.as_str().parse().ok()),
+                    port: it[2].parse().ok(),
+                    len: it.get(3).and_then(|len| len.as_str().parse().ok()),
                 })
             },
         ),
@@ -395,8 +400,8 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
         (
             r"packets dropped on link \d+, the last from (\S+): its key",
             |it| {
-                let (sender, len) = (Some(it[1].to_owned()), None);
-                Some(LogEvent::Unreadable { sender, len })
+                let (sender, port, len) = (Some(it[1].to_owned()), None, None);
+                Some(LogEvent::Unreadable { sender, port, len })
             },
         ),
         (
@@ -440,6 +445,9 @@ impl LogEvent {
 
     /// Parses a line; most lines contain no event or one.
     pub(super) fn parse(line: &Line<'_>) -> Vec<Self> {
+        if let Some(error) = DeviceError::parse(line) {
+            return vec![Self::DeviceFails(error)];
+        }
         let table = match line.program {
             "corosync" => &*MESSAGES,
             "ringwrightd" => {

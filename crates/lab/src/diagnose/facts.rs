@@ -142,6 +142,7 @@ fn words(case: &Case, event: &LogEvent) -> Option<String> {
         }
         LogEvent::WaitsForDevice => "it waits for the quorum device".into(),
         LogEvent::DeviceUnreachable => "the quorum device doesn't reach its server".into(),
+        LogEvent::DeviceFails(error) => format!("the quorum device fails: {}", error.cause),
         LogEvent::Reload(node) => format!("{} requests a reload", case.name(*node)),
         LogEvent::ReloadRefused(why) => format!("it refuses a reload: {why}"),
         LogEvent::OldFile { newest, own } => {

@@ -139,6 +139,17 @@ impl Host {
         self.quorum.last().filter(|_| self.no_daemon.is_none())
     }
 
+    /// Returns the members of the last ring, according to quorumtool or else the log.
+    pub(super) fn members(&self) -> Option<BTreeSet<u32>> {
+        match self.last_quorum() {
+            Some((_, quorum)) => Some(quorum.all()?.keys().copied().collect()),
+            None => self.log.iter().rev().find_map(|entry| match &entry.event {
+                LogEvent::Members(members) => Some(members.clone()),
+                _ => None,
+            }),
+        }
+    }
+
     /// Returns the entries of the log that `is` accepts.
     pub(super) fn entries<'a>(
         &'a self,
@@ -289,6 +300,8 @@ mod tests {
         }
         let several = of_path(Path::new("a/db2/corosync.log"), &BTreeSet::new(), true);
         assert_eq!(several.as_deref(), Some("db2"));
+        let tool = of_path(Path::new("outage/db2-cfgtool.txt"), &BTreeSet::new(), true);
+        assert_eq!(tool.as_deref(), Some("db2"));
     }
 
     #[test]

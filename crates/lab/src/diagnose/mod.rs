@@ -18,6 +18,7 @@ mod line;
 mod merge;
 mod names;
 mod paste;
+mod qdevice;
 mod rules;
 mod service;
 mod signs;

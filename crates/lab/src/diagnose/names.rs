@@ -45,6 +45,7 @@ impl<'a> Writer<'a> {
                     | LogEvent::Fenced(_)
                     | LogEvent::Stopped
                     | LogEvent::DeviceUnreachable
+                    | LogEvent::DeviceFails(_)
             )
         };
         let messages = log.iter().filter(|entry| !is_other(&entry.event));

@@ -77,8 +77,19 @@ pub(super) fn own_id(piece: &Piece) -> Option<u32> {
 pub(super) fn own_part(path: &Path) -> Option<(usize, &str)> {
     let parts = path.iter().rev().filter_map(|part| part.to_str());
     let stems = parts.map(|part| part.split('.').next().unwrap_or(part));
-    let mut own = stems
-        .enumerate()
-        .filter(|(_, stem)| !stem.is_empty() && !COMMON.iter().any(|word| stem.contains(word)));
+    let mut own = stems.enumerate().filter_map(|(after, stem)| {
+        let common = COMMON.iter().filter_map(|word| stem.find(word)).min();
+        let name = match common {
+            None => stem,
+            // `n2-cfgtool.txt` names its host, and `old-logs` doesn't.
+            Some(start) if after == 0 => stem[..start].strip_suffix(['-', '_']).filter(|name| {
+                let is_numbered =
+                    name.starts_with(char::is_alphabetic) && name.ends_with(char::is_numeric);
+                is_numbered || stem.contains("tool") || stem.contains("cmapctl")
+            })?,
+            Some(_) => return None,
+        };
+        (!name.is_empty()).then_some((after, name))
+    });
     own.next()
 }

@@ -51,13 +51,23 @@ fn recorded_faults_are_explained() {
 
 #[test]
 fn answers_fit_eighty_columns() {
+    let mut long = Vec::new();
     for (dir, _) in faults() {
         let found = answers_for(std::slice::from_ref(&dir));
         let answer = found.first().expect("a fault");
-        for part in [&answer.cause, &answer.check, &answer.remedy] {
-            assert!(part.chars().count() <= 73, "{}: {part}", dir.display());
+        // The messages that these quote may have any length.
+        let quotes = dir.ends_with("agent-fails") || dir.ends_with("reload-failed");
+        let why = (!quotes).then_some(&answer.why);
+        for part in [&answer.cause, &answer.check, &answer.remedy]
+            .into_iter()
+            .chain(why)
+        {
+            if part.chars().count() > 73 {
+                long.push(format!("{}: {part}", dir.display()));
+            }
         }
     }
+    assert!(long.is_empty(), "{long:#?}");
 }
 
 pub(super) fn text(text: &str) -> Vec<Answer> {

@@ -150,3 +150,181 @@ fn one_log_suggests_exchanged_links() {
     let found = answers(input, &Cluster::default());
     assert!(found[1].cause.contains("exchanges its links"), "{found:#?}");
 }
+
+#[test]
+fn device_that_votes_for_one_side_works() {
+    for (fault, ends, wanted) in [
+        (
+            "device-votes",
+            ALL,
+            "n1 and n2 lost each other; the quorum device voted for n1",
+        ),
+        (
+            "device-votes",
+            &[".log"],
+            "n1 and n2 lost each other; the quorum device voted for n1",
+        ),
+        (
+            "device-votes",
+            &["n1.log"],
+            "node 1 lost node 2 (off or cut off)",
+        ),
+        (
+            "device-votes",
+            &["n2.log"],
+            "No quorum: the quorum device was lost, or voted",
+        ),
+        (
+            "device-loser-cut",
+            ALL,
+            "n2 and n1 lost each other; the quorum device voted for n2",
+        ),
+        ("device-loser-cut", &["n1.log"], "node 1 was cut off"),
+    ] {
+        check(fault, ends, wanted, "qnetd");
+    }
+}
+
+#[test]
+fn errors_of_device_are_no_lost_server() {
+    for (fault, ends, wanted) in [
+        (
+            "device-algorithm",
+            ALL,
+            "The quorum device fails on n2: its `algorithm`",
+        ),
+        (
+            "device-algorithm",
+            &[".log"],
+            "The quorum device fails on n2: its `algorithm`",
+        ),
+        (
+            "device-algorithm",
+            &[".txt"],
+            "The quorum device works, but gives n2 no vote",
+        ),
+        (
+            "device-certificates",
+            &[".log"],
+            "The quorum device fails on n1: it can't open",
+        ),
+        (
+            "device-certificates",
+            &[".txt"],
+            "The quorum device is lost: corosync-qdevice has stopped",
+        ),
+    ] {
+        check(fault, ends, wanted, "qnetd");
+    }
+}
+
+#[test]
+fn partition_is_no_broken_pair() {
+    for (fault, ends, wanted) in [
+        (
+            "two-and-two",
+            ALL,
+            "No quorum: n3 and n4 on one side, n1 and n2 on",
+        ),
+        (
+            "two-and-two",
+            &[".log"],
+            "A partition: n3 and n4 on one side, n1 and n2 on",
+        ),
+        (
+            "three-and-two",
+            ALL,
+            "A partition: n1, n2 and n3 on one side, n4 and n5 on",
+        ),
+        (
+            "three-and-two",
+            &["n4.log"],
+            "node 4 and node 5 lost node 1, node 2 and node 3",
+        ),
+    ] {
+        check(fault, ends, wanted, "both directions");
+    }
+}
+
+#[test]
+fn firewall_may_refuse_packets() {
+    check("reject", ALL, "A firewall rejects packets to n3", "flush");
+    check(
+        "reject",
+        &["n2.log"],
+        "corosync died on node 3, or a firewall",
+        "crash",
+    );
+}
+
+#[test]
+fn running_node_is_not_to_be_started() {
+    for ends in [ALL, &[".log"], &[".txt"]] {
+        check(
+            "first-start-blocked",
+            ends,
+            "n1 and n2 both run, but can't reach",
+            "Start",
+        );
+    }
+}
+
+#[test]
+fn quorum_of_one_among_three_is_a_risk() {
+    for ends in [ALL, &[".log"], &[".txt"]] {
+        check(
+            "expected-votes-one",
+            ends,
+            "Risk of split brain",
+            "interface",
+        );
+    }
+}
+
+#[test]
+fn healed_fault_does_not_hide_current_one() {
+    for ends in [ALL, &[".log"], &["n2.log", ".txt"]] {
+        check("pause-then-kill", ends, "corosync died on n2", "token");
+        let found = explain("pause-then-kill", ends);
+        assert!(
+            !found.iter().any(|answer| answer.cause.contains("randomly")),
+            "{found:#?}"
+        );
+    }
+}
+
+#[test]
+fn directory_is_no_host() {
+    check(
+        "pause-then-kill",
+        &[".txt"],
+        "corosync does not answer on n2",
+        "pause",
+    );
+}
+
+#[test]
+fn silent_process_may_hang() {
+    check("frozen", ALL, "corosync died on n3, or it hangs", "crash");
+}
+
+#[test]
+fn port_of_sender_suggests_other_transport() {
+    check(
+        "transport-encrypted",
+        ALL,
+        "192.168.56.4 has another `transport`",
+        "authkey",
+    );
+    assert_eq!(
+        explain("transport-encrypted", ALL)[0].confidence,
+        Confidence::Likely
+    );
+}
+
+#[test]
+fn long_error_is_shortened_to_its_reason() {
+    let found = explain("disk-full", ALL);
+    assert!(found[0].why.starts_with("No space left"), "{found:#?}");
+    assert!(found[0].more.contains("ringid"), "{found:#?}");
+}

@@ -79,6 +79,8 @@ pub(super) struct Quorum {
     pub(super) members: BTreeMap<u32, String>,
     /// The quorum device, if one is configured: its current and its maximum votes.
     pub(super) device: Option<(u32, u32)>,
+    /// The device's daemon on this node no longer reports to corosync.
+    pub(super) is_device_dead: bool,
 }
 
 impl Quorum {
@@ -107,6 +109,7 @@ impl Quorum {
                     (Some(id), name) => {
                         self.members.insert(id, name.to_owned());
                         if note == "local" {
+                            self.is_device_dead = line.contains(" NA,");
                             (self.node, self.name) = (Some(id), Some(name.to_owned()));
                         }
                     }

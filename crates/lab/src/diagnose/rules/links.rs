@@ -64,6 +64,11 @@ pub(super) fn port(case: &Case, link: u8) -> u16 {
     known.unwrap_or(PORT_DEFAULT + u16::from(link))
 }
 
+/// Returns true if a link has this UDP port.
+pub(super) fn is_port(case: &Case, port: u16) -> bool {
+    ports(case).values().any(|known| *known == port)
+}
+
 /// Replaces the default port in advice by the ports of all links.
 pub(super) fn name_ports(case: &Case, answers: &mut [Answer]) {
     let ports: Vec<String> = ports(case).values().map(u16::to_string).collect();

@@ -210,7 +210,7 @@ pub(super) fn random_loss(case: &Case) -> Option<Answer> {
 
 /// Links of knet go down and up every few seconds.
 fn flapping(case: &Case) -> Option<Answer> {
-    let flaps = case.hosts.iter().find_map(first_flap)?;
+    let flaps = case.hosts.iter().find_map(|host| first_flap(case, host))?;
     // A link has two ends; the faulty node is an end of most broken links.
     let mut ends: BTreeMap<u32, usize> = BTreeMap::new();
     let mut observers = BTreeSet::new();
@@ -267,8 +267,19 @@ fn random_loss_answer(case: &Case, name: &str, node: Option<u32>) -> Answer {
     }
 }
 
+/// Returns true if one end of a link was paused when the link went down.
+fn is_paused(host: &Host, down: &Entry) -> bool {
+    host.log.iter().any(|entry| {
+        let (LogEvent::Paused(time), Some((end, down))) = (&entry.event, entry.at.zip(down.at))
+        else {
+            return false;
+        };
+        (-APART_MIN..=time / 1000.0 + APART_MIN).contains(&end.since(down))
+    })
+}
+
 /// Returns where a link starts to flap.
-fn first_flap(host: &Host) -> Option<Place> {
+fn first_flap(case: &Case, host: &Host) -> Option<Place> {
     // Links also go down when the peer is stopped properly, but then no token is late.
     if !host.has_event(|event| matches!(event, LogEvent::NoToken(_) | LogEvent::TokenLost)) {
         return None;
@@ -280,6 +291,11 @@ fn first_flap(host: &Host) -> Option<Place> {
             link,
             up: false,
         } = entry.event
+            && !case
+                .host(node)
+                .into_iter()
+                .chain([host])
+                .any(|end| is_paused(end, entry))
         {
             down.entry((node, link)).or_default().push(entry);
         }
@@ -406,6 +422,19 @@ fn requester(case: &Case) -> Requester {
     }
 }
 
+/// Returns the commands that tell packet loss from overload, for a host and another node.
+fn loss_or_load(case: &Case, host: &Host) -> String {
+    let other = case
+        .nodes
+        .iter()
+        .copied()
+        .rfind(|node| host.id != Some(*node));
+    format!(
+        "ping -c 200 -i 0.05 {}; vmstat 1 5  # on each node",
+        target(case, other)
+    )
+}
+
 /// Requests within a minute that show loss by themselves.
 const LOSSY_MIN: usize = 10;
 
@@ -432,7 +461,7 @@ pub(super) fn many_requests(case: &Case) -> Option<Answer> {
     Some(Answer {
         confidence: Confidence::Likely,
         cause: "The network loses packets, or a node is overloaded.".to_owned(),
-        check: "ping -c 200 -i 0.05 ADDRESS; vmstat 1 5  # on each node".to_owned(),
+        check: loss_or_load(case, host),
         remedy: "Repair the cable, port or overloaded network, or relieve the node.".to_owned(),
         why: format!("{} logs many requests for lost messages ({}).", case.host_name(host), case.cite(entry.place)),
         more: "They arrive later, so nothing has split yet. The host that logs them may be healthy: it answers them.".to_owned(),
@@ -448,7 +477,7 @@ pub(super) fn late_token(case: &Case) -> Option<Answer> {
     Some(Answer {
         confidence: Confidence::Likely,
         cause: "The token is late at times: packets get lost, or a node is overloaded.".to_owned(),
-        check: "ping -c 200 -i 0.05 ADDRESS; vmstat 1 5  # on each node".to_owned(),
+        check: loss_or_load(case, host),
         remedy: "Repair the network, or relieve the node; then raise `token`.".to_owned(),
         why: format!(
             "{} missed it {} times ({}).",

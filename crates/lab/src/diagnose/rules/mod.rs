@@ -1,5 +1,6 @@
 //! The causes that logs and tools can show. Each rule looks for one.
 
+mod device;
 mod exchanged;
 mod files;
 mod flaps;
@@ -35,7 +36,7 @@ enum Kind {
 use Kind::{Fault, Reason, Sign};
 
 /// All rules. Of two answers with the same confidence, the first explains the other.
-const RULES: [(Kind, Rule); 64] = [
+const RULES: [(Kind, Rule); 68] = [
     (Reason, files::outdated),
     (Reason, packets::unreadable),
     (Reason, exchanged::rejected),
@@ -47,10 +48,12 @@ const RULES: [(Kind, Rule); 64] = [
     (Reason, split::two_clusters),
     (Fault, split::both_quorate),
     (Fault, split::quorate_alone),
+    (Reason, split::too_few_expected),
     (Fault, quorum::excess_votes),
+    (Fault, device::fails),
     (Fault, quorum::idle_device),
     (Fault, quorum::idle_two_node),
-    (Fault, quorum::device),
+    (Fault, device::no_vote),
     (Reason, files::removed),
     (Reason, files::unlisted),
     (Reason, exchanged::links),
@@ -72,7 +75,9 @@ const RULES: [(Kind, Rule); 64] = [
     (Reason, network::loopback),
     (Sign, process::restarted),
     (Sign, process::vanished),
+    (Sign, process::gone),
     (Reason, loss::random_loss),
+    (Sign, device::voted),
     (Sign, network::cut_off),
     (Sign, exchanged::own_links),
     (Sign, network::never_there),

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::links::{Works, links, ping, port};
+use super::device::voted;
+use super::links::{Works, links, ping, port, target};
 use super::loss::random_loss;
 use super::path::{no_link_between, no_path};
-use super::process::{came_back, not_running};
+use super::process::{came_back, is_last_running, not_running};
 use super::quorum::sides;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::{Case, Loss, Outage, TOGETHER, losses};
@@ -16,17 +17,6 @@ use crate::diagnose::tools::Links;
 
 /// Another machine has the node's address.
 pub(super) fn second_owner(case: &Case) -> Option<Answer> {
-    let answer = |name: &str, address: &str, confidence, why| {
-        Answer {
-        confidence,
-        cause: format!("Another machine has the address of {name}, {address}."),
-        check: format!("ip neigh show {address}  # elsewhere; `ip link` on {name}"),
-        remedy: "Take it from that machine, then `ip neigh flush all` on all nodes.".to_owned(),
-        why,
-        more: "The others send to that machine. The two commands must show the same hardware address. No log names this cause."
-            .to_owned(),
-    }
-    };
     for host in &case.hosts {
         for (address, (hardware, place)) in &host.neighbours {
             let owner = case
@@ -41,10 +31,24 @@ pub(super) fn second_owner(case: &Case) -> Option<Answer> {
                     case.host_name(host),
                     case.cite(*place)
                 );
-                return Some(answer(&case.name(node), address, Confidence::Certain, why));
+                let name = case.name(node);
+                return Some(Answer {
+                    confidence: Confidence::Certain,
+                    cause: format!("Another machine has the address of {name}, {address}."),
+                    check: format!("ip neigh show {address}  # elsewhere; `ip link` on {name}"),
+                    remedy: "Take it from that machine, then `ip neigh flush all` on all nodes.".to_owned(),
+                    why,
+                    more: "The others send to that machine. The two commands must show the same hardware address. No log names this cause."
+                        .to_owned(),
+                });
             }
         }
     }
+    refused(case)
+}
+
+/// A node runs, and yet packets to its address are refused.
+fn refused(case: &Case) -> Option<Answer> {
     // Those faults make links go down early, too.
     if random_loss(case).or_else(|| no_path(case)).is_some() {
         return None;
@@ -66,8 +70,18 @@ pub(super) fn second_owner(case: &Case) -> Option<Answer> {
         "It runs, and yet a host refuses packets for it ({}).",
         case.cite(place)
     );
-    let address = case.address_of(node).unwrap_or("its `ring0_addr`");
-    Some(answer(&case.name(node), address, Confidence::Likely, why))
+    let name = case.name(node);
+    let address = target(case, Some(node));
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!("A firewall rejects packets to {name}, or another machine has its address."),
+        check: format!("nft list ruleset; iptables -S  # on {name}: a rule that rejects?"),
+        remedy: "Open 5405/udp there; if it is open, look for the other machine.".to_owned(),
+        why,
+        more: format!(
+            "`ip neigh show {address}` on another node and `ip link` on {name} must show the same hardware address."
+        ),
+    })
 }
 
 /// Returns true if the log of a node shows that it lost the others and went on.
@@ -232,13 +246,18 @@ pub(super) fn cut_off(case: &Case) -> Option<Answer> {
     if never_there(case)
         .or_else(|| no_link_between(case))
         .or_else(|| all_apart(case))
+        .or_else(|| voted(case))
         .is_some()
+        || is_last_running(case, outage)
         || outage.at.is_none() && sides(case).len() > 2
     {
         return None;
     }
     if outage.is_mutual && outage.outside.len() == 1 {
         return Some(one_of_two(case, outage));
+    }
+    if let Some(answer) = partition(case, outage) {
+        return Some(answer);
     }
     let alone: Vec<&Host> = outage
         .outside
@@ -269,6 +288,60 @@ pub(super) fn cut_off(case: &Case) -> Option<Answer> {
             case.cite(own_report(&alone).unwrap_or(outage.place))
         ),
         more: more.to_owned(),
+    })
+}
+
+/// Two groups of several nodes lost each other.
+fn partition(case: &Case, outage: &Outage) -> Option<Answer> {
+    let (small, large) = (
+        &outage.outside,
+        &(&(&case.nodes - &outage.outside) - &outage.absent),
+    );
+    if small.len() < 2 || large.len() < 2 {
+        return None;
+    }
+    let has_ring = |side: &BTreeSet<u32>| {
+        side.iter().filter_map(|node| case.host(*node)).any(|host| {
+            let is_linked = host
+                .links
+                .last()
+                .is_some_and(|(_, links)| links.down() == &case.nodes - side);
+            is_linked
+                || host.members().as_ref() == Some(side)
+                || losses(host)
+                    .last()
+                    .is_some_and(|loss| loss.members == *side)
+        })
+    };
+    let (here, there) = if has_ring(large) {
+        (large, small)
+    } else {
+        (small, large)
+    };
+    let (a, b) = (case.list(here.clone()), case.list(there.clone()));
+    let repair = "Repair the switch, route or firewall (5405/udp) between the sides.";
+    let (what, remedy, why) = if has_ring(there) {
+        (
+            format!("A partition: {a} on one side, {b} on the other."),
+            repair,
+            "Each side has a ring of its own",
+        )
+    } else if has_ring(here) && there.iter().all(|node| case.host(*node).is_none()) {
+        (
+            format!("{a} lost {b} (off or cut off)."),
+            "Repair the network between the sides, or start the missing nodes.",
+            "The whole other side is missing",
+        )
+    } else {
+        return None;
+    };
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: what,
+        check: format!("{}  # on {}", ping(case, *there.first()?), case.name(*here.first()?)),
+        remedy: remedy.to_owned(),
+        why: format!("{why} ({}).", case.cite(outage.place)),
+        more: "Only a side with more than half of the votes keeps its quorum. Don't force it on the other one.".to_owned(),
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use super::links::is_port;
 use crate::answer::{Answer, Confidence};
 use crate::diagnose::case::Case;
 use crate::diagnose::event::LogEvent;
@@ -11,6 +12,9 @@ use crate::diagnose::input::Place;
 
 /// A node with another key drops all packets of the others; a few may also be dropped while a key is changed.
 const DROPPED_MIN: usize = 3;
+
+/// The first port that Linux gives to a socket that asks for none.
+const EPHEMERAL_MIN: u16 = 32768;
 
 /// The setting that differs on a node whose packets can't be read.
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -114,7 +118,7 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
 /// A node and the others can't read each other's packets.
 pub(super) fn unreadable(case: &Case) -> Option<Answer> {
     let all = dropped(case, |event| match event {
-        LogEvent::Unreadable { sender, len } => Some((sender.as_deref(), *len)),
+        LogEvent::Unreadable { sender, len, .. } => Some((sender.as_deref(), *len)),
         LogEvent::OtherTransport(sender) => Some((Some(sender), None)),
         LogEvent::OtherDigest => Some((None, None)),
         _ => None,
@@ -141,7 +145,8 @@ pub(super) fn unreadable(case: &Case) -> Option<Answer> {
         _ => "corosync.conf",
     };
     Some(Answer {
-        confidence: Confidence::Certain,
+        // Address translation changes ports, too.
+        confidence: if difference == Difference::Transport && !names_transport(&all) { Confidence::Likely } else { Confidence::Certain },
         cause: cause(difference, outlier.as_deref(), is_in_log),
         check: match difference {
             Difference::Key => "sha256sum /etc/corosync/authkey  # on all nodes".to_owned(),
@@ -150,7 +155,7 @@ pub(super) fn unreadable(case: &Case) -> Option<Answer> {
             _ => "corosync-cmapctl totem.crypto  # on all nodes".to_owned(),
         },
         remedy: match &outlier {
-            Some(outlier) => format!("Copy another node's {from} to {outlier}, restart corosync there."),
+            Some(outlier) => format!("Copy another node's {from} to {outlier}, restart its corosync."),
             None => format!("Copy one node's {from} to the other, restart corosync there."),
         },
         why: format!("{why} ({place})."),
@@ -165,6 +170,11 @@ pub(super) fn unreadable(case: &Case) -> Option<Answer> {
     })
 }
 
+fn names_transport(all: &[Dropped<'_>]) -> bool {
+    let is_it = |event: &LogEvent| matches!(event, LogEvent::OtherTransport(_));
+    all.iter().any(|dropped| dropped.host.has_event(is_it))
+}
+
 fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
     // Only packets from both sides show whether their digests have one length.
     let is_sender = |host: &Host| {
@@ -177,7 +187,14 @@ fn difference(case: &Case, all: &[Dropped<'_>]) -> Difference {
         .iter()
         .flat_map(|dropped| dropped.senders.values().flatten().copied())
         .collect();
-    if has_event(|event| matches!(event, LogEvent::OtherTransport(_))) {
+    // knet sends from the port that it listens on; udp and udpu from any.
+    let is_stray = |event: &LogEvent| match *event {
+        LogEvent::Unreadable {
+            port: Some(port), ..
+        } => port >= EPHEMERAL_MIN && !is_port(case, port),
+        _ => false,
+    };
+    if names_transport(all) || all.iter().any(|dropped| dropped.host.has_event(is_stray)) {
         Difference::Transport
     } else if has_event(|event| *event == LogEvent::OtherCipher) {
         Difference::Cipher
@@ -236,6 +253,12 @@ pub(super) fn other_sender(case: &Case) -> Option<Answer> {
     if let Some(answer) = wrongly_resolved(case, &all, &why) {
         return Some(answer);
     }
+    let is_name = |name: &&String| !name.contains(' ') && name.parse::<IpAddr>().is_err();
+    let lookup = outlier.as_ref().filter(is_name);
+    let lookup = lookup.map_or_else(
+        || "cat /etc/hosts".to_owned(),
+        |name| format!("getent hosts {name}"),
+    );
     let outlier = outlier.unwrap_or_else(|| "a node".to_owned());
     let ids: Vec<&Host> = case
         .hosts
@@ -254,7 +277,7 @@ pub(super) fn other_sender(case: &Case) -> Option<Answer> {
     Some(Answer {
         confidence: Confidence::Certain,
         cause: what,
-        check: "corosync-cmapctl nodelist.; getent hosts NAME  # on all nodes".to_owned(),
+        check: format!("corosync-cmapctl nodelist.; {lookup}  # on all nodes"),
         remedy: "Correct corosync.conf or /etc/hosts where it differs, restart corosync.".to_owned(),
         why,
         more: "The id in a packet and the address that it comes from must be those of one node in the nodelist. If that has names, each \

@@ -248,7 +248,7 @@ fn find_no_link_between(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Finds two nodes that show each other's links as down, and reach other nodes.
+/// Finds two nodes that show each other's links as down, and both reach a third one.
 fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let works = links(case);
     let ids: BTreeSet<u32> = case.hosts.iter().filter_map(|host| host.id).collect();
@@ -257,16 +257,16 @@ fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
     let names = |by: u32, other: u32| of(by).any(|((_, node, _), _)| *node == other);
     let hears =
         |by: u32, other: u32| of(by).any(|((_, node, _), (works, _))| *node == other && *works);
-    let hears_any = |by: u32| of(by).any(|(_, (works, _))| *works);
+    // Without a node that both hear, they are on two sides of a partition.
+    let is_bridged = |a: u32, b: u32| {
+        case.nodes
+            .iter()
+            .any(|third| hears(a, *third) && hears(b, *third))
+    };
     ids.iter().find_map(|a| {
         let b = ids.range(a + 1..).find(|b| {
             let (a, b) = (*a, **b);
-            names(a, b)
-                && names(b, a)
-                && !hears(a, b)
-                && !hears(b, a)
-                && hears_any(a)
-                && hears_any(b)
+            names(a, b) && names(b, a) && !hears(a, b) && !hears(b, a) && is_bridged(a, b)
         })?;
         let (_, (_, place)) = of(*a).find(|((_, node, _), _)| node == b)?;
         let is_shown = [a, b]

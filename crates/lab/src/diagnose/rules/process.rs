@@ -16,6 +16,9 @@ const SHORT: f64 = 30.0;
 /// Pauses shorter than this, in milliseconds, rarely cost a ring.
 const PAUSE_MIN: f64 = 700.0;
 
+/// Columns of an answer beside the name of a part.
+const TEXT_MAX: usize = 73;
+
 /// Start of the text about a process that died from a signal, whatever sent it.
 const BY_SIGNAL: &str = "its process was";
 
@@ -61,7 +64,11 @@ pub(super) fn died(case: &Case) -> Option<Answer> {
     })?;
     let name = case.host_name(host);
     Some(Answer {
-        confidence: Confidence::Certain,
+        confidence: if case.is_over(entry.at) {
+            Confidence::Possible
+        } else {
+            Confidence::Certain
+        },
         cause: format!("corosync died on {name}: {how}."),
         check: format!("journalctl -k; journalctl -u corosync  # on {name}"),
         remedy: format!("Remove the cause, then `systemctl start corosync` on {name}."),
@@ -281,7 +288,11 @@ pub(super) fn paused(case: &Case) -> Option<Answer> {
         .as_ref()
         .is_some_and(|outage| host.id.is_some_and(|id| outage.outside.contains(&id)));
     Some(Answer {
-        confidence: if is_lost { Confidence::Certain } else { Confidence::Likely },
+        confidence: match (case.is_over(entry.at), is_lost) {
+            (true, _) => Confidence::Possible,
+            (false, true) => Confidence::Certain,
+            (false, false) => Confidence::Likely,
+        },
         cause: if time > 0.0 {
             format!("{name} {was} for up to {time:.1} s.")
         } else {
@@ -313,12 +324,12 @@ const REFUSALS: [(&str, &str, &str); 5] = [
     ),
     (
         "failed to parse bindnet address",
-        "getent ahosts NAME  # on {}, with the name from below",
+        "getent ahosts NAME  # on {}",
         "Write addresses into corosync.conf, or the names into its /etc/hosts.",
     ),
     (
         "failed to parse node address",
-        "getent ahosts NAME  # on {}, with the name from below",
+        "getent ahosts NAME  # on {}",
         "Write addresses into corosync.conf, or the names into its /etc/hosts.",
     ),
 ];
@@ -368,18 +379,38 @@ pub(super) fn does_not_start(case: &Case) -> Option<Answer> {
             |(_, check, remedy)| (*check, *remedy),
         )
     };
+    // The name becomes part of a command to paste.
+    let is_name = |name: &&str| {
+        name.chars()
+            .all(|c| c.is_alphanumeric() || ".-_:".contains(c))
+    };
+    let quoted = text.split('\'').nth(1).filter(is_name);
+    let place = case.cite(entry.place);
+    let (reason, more) = shortened(
+        text.trim_end_matches('.'),
+        known.map(|(words, ..)| *words),
+        place.len(),
+    );
     Some(Answer {
         confidence: Confidence::Certain,
         cause: format!("corosync does not start on {names}."),
-        check: check.replace("{}", &one),
+        check: check
+            .replace("NAME", quoted.unwrap_or("NAME"))
+            .replace("{}", &one),
         remedy: remedy.replace("{}", &one),
-        why: format!(
-            "{} ({}).",
-            text.trim_end_matches('.'),
-            case.cite(entry.place)
-        ),
-        more: String::new(),
+        why: format!("{reason} ({place})."),
+        more,
     })
+}
+
+/// Returns the part of a message with the known words, and the whole message, if that doesn't fit a line beside a place of this length.
+fn shortened<'a>(text: &'a str, words: Option<&str>, place: usize) -> (&'a str, String) {
+    let is_long = text.len() + place + " ().".len() > TEXT_MAX;
+    let part = words.and_then(|words| text.split(": ").find(|part| part.contains(words)));
+    match part.filter(|_| is_long) {
+        Some(part) => (part, format!("{text}.")),
+        None => (text, String::new()),
+    }
 }
 
 /// corosync exited with an error, and the files lack the message that says why.
@@ -492,6 +523,25 @@ fn goes_on(case: &Case, host: &Host, node: u32) -> bool {
     })
 }
 
+/// Another cause with the same traces as a dead daemon, a check and a remedy.
+type Doubt = (&'static str, &'static str, &'static str);
+
+const DEAD: Doubt = (
+    "",
+    "systemctl status corosync; journalctl -k; uptime",
+    "Look for `out of memory` or a crash, then start it again there.",
+);
+const SILENT: Doubt = (
+    ", or it hangs",
+    "ps -o stat,cmd -C corosync; journalctl -k; uptime",
+    "State T or D: find what holds it. If it is gone, start it again.",
+);
+const REFUSING: Doubt = (
+    ", or a firewall rejects its packets",
+    "systemctl status corosync; nft list ruleset",
+    "If it is gone, start it again; if it runs, open 5405/udp there.",
+);
+
 /// The daemon is gone without a leave message, but its host is up.
 pub(super) fn vanished(case: &Case) -> Option<Answer> {
     if random_loss(case).is_some() {
@@ -544,15 +594,47 @@ pub(super) fn vanished(case: &Case) -> Option<Answer> {
         0 | 1 => Confidence::Likely,
         _ => Confidence::Certain,
     };
+    let is_dead = is_gone || confidence == Confidence::Certain;
+    let doubt = match (is_dead, log) {
+        (true, _) => DEAD,
+        (false, Some(_)) => SILENT,
+        (false, None) => REFUSING,
+    };
     let why = why.into_iter().next().unwrap_or_default();
-    Some(Answer {
+    Some(death(&name, doubt, confidence, why))
+}
+
+fn death(name: &str, (or, check, remedy): Doubt, confidence: Confidence, why: String) -> Answer {
+    Answer {
         confidence,
-        cause: format!("corosync died on {name}."),
-        check: format!("systemctl status corosync; journalctl -k; uptime  # on {name}"),
-        remedy: format!("Look for `out of memory` or a crash, then start it again on {name}."),
+        cause: format!("corosync died on {name}{or}."),
+        check: format!("{check}  # on {name}"),
+        remedy: remedy.to_owned(),
         why,
         more: "Killed, crashed, or the host lost power: it sent no leave message.".to_owned(),
-    })
+    }
+}
+
+/// The tools find no corosync on a host whose log shows no end, and no other log shows the loss.
+pub(super) fn gone(case: &Case) -> Option<Answer> {
+    if vanished(case).is_some() {
+        return None;
+    }
+    let (host, place) = case.hosts.iter().find_map(|host| {
+        let runs = last_of_process(host)?.event == LogEvent::Starts && host.quorum.is_empty();
+        Some((host, host.no_daemon.filter(|_| runs)?))
+    })?;
+    let why = format!(
+        "Its tools find none; its log shows no end ({}).",
+        case.cite(place)
+    );
+    Some(death(&case.host_name(host), DEAD, Confidence::Likely, why))
+}
+
+/// Returns true if tools alone show the outage, and find corosync on one node only.
+pub(super) fn is_last_running(case: &Case, outage: &Outage) -> bool {
+    let without = case.hosts.iter().filter(|host| host.no_daemon.is_some());
+    outage.at.is_none() && not_running(case).is_some() && without.count() + 1 >= case.nodes.len()
 }
 
 /// corosync runs, but Pacemaker doesn't.

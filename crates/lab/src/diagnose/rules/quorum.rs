@@ -122,104 +122,88 @@ pub(super) fn idle_two_node(case: &Case) -> Option<Answer> {
     })
 }
 
-/// The quorum device gives no vote.
-pub(super) fn device(case: &Case) -> Option<Answer> {
-    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
-    let silent = shown.find(|(_, quorum)| matches!(quorum.device, Some((0, votes)) if votes > 0));
-    let unreachable = case.hosts.iter().find_map(|host| {
-        host.entries(|event| *event == LogEvent::DeviceUnreachable)
-            .next_back()
-            .map(|entry| (host, entry))
-    });
-    let is_asked = case
-        .hosts
-        .iter()
-        .any(|host| host.has_event(|event| *event == LogEvent::WaitsForDevice));
-    let (confidence, is_stopped, place) = match (silent, unreachable) {
-        (Some((place, quorum)), _) => (Confidence::Certain, !quorum.quorate, *place),
-        (None, Some((host, entry))) => {
-            let last = host
-                .entries(|event| matches!(event, LogEvent::Quorate(_)))
-                .next_back();
-            let is_stopped = last.is_some_and(|entry| entry.event == LogEvent::Quorate(false));
-            (
-                if is_asked {
-                    Confidence::Certain
-                } else {
-                    Confidence::Likely
-                },
-                is_stopped,
-                entry.place,
-            )
-        }
-        (None, None) => (Confidence::Likely, true, ignored_device_request(case)?),
-    };
-    let what = if is_stopped {
-        "No quorum: the quorum device was lost before the node was."
-    } else {
-        "The quorum device is lost: the next lost node takes the quorum."
-    };
-    Some(Answer {
-        confidence,
-        cause: what.to_owned(),
-        check: "corosync-qdevice-tool -sv  # on each node".to_owned(),
-        remedy: "Start corosync-qnetd on its server, and open port 5403/tcp there.".to_owned(),
-        why: format!("The device's vote is missing ({}).", case.cite(place)),
-        more:
-            "Quorum returns at once. Watch the device: corosync's own log doesn't mention its loss."
-                .to_owned(),
-    })
+/// A host that waits for all nodes.
+struct Waiting<'a> {
+    host: &'a Host,
+    place: Place,
+    votes: u32,
+    expected: u32,
 }
 
-/// Returns where a log shows a request to the device, after which quorum was lost nevertheless.
-fn ignored_device_request(case: &Case) -> Option<Place> {
-    case.hosts.iter().find_map(|host| {
-        let is_about =
-            |event: &LogEvent| matches!(event, LogEvent::WaitsForDevice | LogEvent::Quorate(_));
-        let mut last = host.entries(is_about).rev();
-        let is_lost = last.next()?.event == LogEvent::Quorate(false);
-        let asked = last
-            .next()
-            .filter(|entry| is_lost && entry.event == LogEvent::WaitsForDevice)?;
-        Some(asked.place)
-    })
-}
-
-/// A cold start waits for nodes that are still off.
-pub(super) fn waits_for_all(case: &Case) -> Option<Answer> {
-    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
-    let blocked = shown.find(|(_, quorum)| {
+fn waiting<'a>(case: &Case, host: &'a Host) -> Option<Waiting<'a>> {
+    let blocked = host.last_quorum().filter(|(_, quorum)| {
         !quorum.quorate
             && quorum.has("WaitForAll")
             && quorum.total >= quorum.needed
             && quorum.needed > 0
     });
-    let in_log = || {
-        case.hosts.iter().find_map(|host| {
-            // An excerpt may lack the line about quorum.
-            let is_about = |event: &LogEvent| match event {
-                LogEvent::WaitsForAll { .. } | LogEvent::Quorate(_) => true,
-                LogEvent::Members(members) => *members == case.nodes,
-                _ => false,
-            };
-            let last = host.entries(is_about).next_back()?;
-            match last.event {
-                LogEvent::WaitsForAll { votes, expected } if votes < expected => {
-                    Some((last.place, votes, expected))
-                }
-                _ => None,
+    // An excerpt may lack the line about quorum.
+    let is_about = |event: &LogEvent| match event {
+        LogEvent::WaitsForAll { .. } | LogEvent::Quorate(_) | LogEvent::Ended(_) => true,
+        LogEvent::Members(members) => *members == case.nodes,
+        _ => false,
+    };
+    let (place, votes, expected) = if let Some((place, quorum)) = blocked {
+        (*place, quorum.total, quorum.expected)
+    } else {
+        let last = host.entries(is_about).next_back()?;
+        match last.event {
+            LogEvent::WaitsForAll { votes, expected } if votes < expected => {
+                (last.place, votes, expected)
             }
-        })
+            _ => return None,
+        }
     };
-    let (place, votes, expected) = match blocked {
-        Some((place, quorum)) => (*place, quorum.total, quorum.expected),
-        None => in_log()?,
-    };
-    let present: BTreeSet<u32> = blocked
+    host.no_daemon.is_none().then_some(Waiting {
+        host,
+        place,
+        votes,
+        expected,
+    })
+}
+
+/// Nodes wait for each other after a cold start.
+fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
+    let one = all.first().filter(|_| !present.is_empty())?;
+    let (other, members) = all.iter().find_map(|other| {
+        let members = other
+            .host
+            .members()
+            .filter(|members| members.is_disjoint(present))?;
+        Some((other, members))
+    })?;
+    let (a, b) = (case.host_name(one.host), case.host_name(other.host));
+    let shown = |waiting: &Waiting<'_>| waiting.host.last_quorum().is_some();
+    Some(Answer {
+        // The log of a killed process looks the same.
+        confidence: if shown(one) && shown(other) { Confidence::Certain } else { Confidence::Likely },
+        cause: format!("{a} and {b} both run, but can't reach each other."),
+        check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping(case, *members.first()?)),
+        remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
+        why: format!("Each waits ({}, {}).", case.cite(one.place), case.cite(other.place)),
+        more: "After a cold start, there is no quorum until all nodes have met. Don't cancel the wait: both sides could have quorum then."
+            .to_owned(),
+    })
+}
+
+/// A cold start waits for nodes that are off or unreachable.
+pub(super) fn waits_for_all(case: &Case) -> Option<Answer> {
+    let mut all: Vec<_> = case
+        .hosts
         .iter()
-        .filter_map(|(_, quorum)| quorum.all())
-        .flat_map(|members| members.keys().copied())
+        .filter_map(|host| waiting(case, host))
         .collect();
+    all.sort_by_key(|waiting| waiting.host.last_quorum().is_none());
+    let Waiting {
+        host,
+        place,
+        votes,
+        expected,
+    } = *all.first()?;
+    let present = host.members().unwrap_or_default();
+    if let Some(answer) = wait_apart(case, &all, &present) {
+        return Some(answer);
+    }
     let missing = case.others(&present);
     let who = if present.is_empty() || missing.is_empty() {
         "the others".to_owned()
@@ -230,7 +214,7 @@ pub(super) fn waits_for_all(case: &Case) -> Option<Answer> {
         confidence: Confidence::Certain,
         cause: "After a cold start, the cluster waits until all nodes have joined.".to_owned(),
         check: "corosync-quorumtool -s  # `Flags: WaitForAll`".to_owned(),
-        remedy: format!("Start {who}."),
+        remedy: format!("Start {who}; if corosync runs there, open 5405/udp to it."),
         why: format!("{votes} of {expected} votes are there ({}).", case.cite(place)),
         more: "`two_node` switches `wait_for_all` on. If a node is gone for good, and no other part of the cluster runs: \
                `corosync-cmapctl -s quorum.cancel_wait_for_all u8 1`."

@@ -150,6 +150,89 @@ pub(super) fn quorate_alone(case: &Case) -> Option<Answer> {
     })
 }
 
+/// Returns where a log shows quorum, if its host has been alone since its start.
+fn quorate_from_start(host: &Host) -> Option<Place> {
+    let start = host
+        .log
+        .iter()
+        .rposition(|entry| entry.event == LogEvent::Starts)?;
+    let is_helped = |entry: &Entry| match &entry.event {
+        LogEvent::Members(members) => members.len() > 1,
+        event => *event == LogEvent::WaitsForDevice,
+    };
+    let side = quorate_side(host)?;
+    (!host.log[start..].iter().any(is_helped)).then_some(side.place)
+}
+
+/// A minority has quorum, because it expects too few votes.
+pub(super) fn too_few_expected(case: &Case) -> Option<Answer> {
+    if case.has_device
+        || case.has_two_node
+        || two_node(case).or_else(|| both_quorate(case)).is_some()
+    {
+        return None;
+    }
+    let (side, why, confidence) = case.hosts.iter().find_map(|host| {
+        let side = quorate_side(host).filter(|side| side.members.len() * 2 <= case.nodes.len())?;
+        let Some((place, quorum)) = host.last_quorum() else {
+            // Of two nodes, one may do that with `two_node`.
+            let place = quorate_from_start(host).filter(|_| case.nodes.len() > 2)?;
+            let why = format!(
+                "It has had quorum alone since its start ({}).",
+                case.cite(place)
+            );
+            return Some((side, why, Confidence::Likely));
+        };
+        // Logs also name nodes that have been removed.
+        let linked = host
+            .links
+            .last()
+            .map(|(_, links)| links.down().len() + side.members.len());
+        let listed = linked.or_else(|| case.files.iter().map(|file| file.nodes.len()).min());
+        let (listed, confidence) = match listed {
+            Some(listed) => (listed, Confidence::Certain),
+            None => (
+                quorate_from_start(host).map(|_| case.nodes.len())?,
+                Confidence::Likely,
+            ),
+        };
+        // Other flags mean options that lower the quorum on purpose.
+        let is_plain = quorum
+            .flags
+            .as_ref()?
+            .iter()
+            .all(|flag| matches!(&flag[..], "Quorate" | "WaitForAll"));
+        let expected = quorum.expected;
+        let why = format!(
+            "`Expected votes` is {expected}, with {listed} nodes ({}).",
+            case.cite(*place)
+        );
+        (is_plain && (1..listed).contains(&(expected as usize))).then_some((side, why, confidence))
+    })?;
+    let (inside, outside) = (
+        case.list(side.members.clone()),
+        case.list(case.others(&side.members)),
+    );
+    let is_in_file = case
+        .files
+        .iter()
+        .any(|file| file.quorum_options().expected_votes > 0);
+    Some(Answer {
+        confidence,
+        cause: format!("Risk of split brain: {inside} can have quorum without {outside}."),
+        check: "grep -E 'expected_votes|two_node' /etc/corosync/corosync.conf  # on all".to_owned(),
+        remedy: if is_in_file {
+            "Remove `expected_votes` from all files before you start other nodes."
+        } else {
+            "Run no services on the others; undo `expected_votes` or `quorumtool -e`."
+        }
+        .to_owned(),
+        why,
+        more: "If the others run, they may have quorum, too. With the right number of votes, this side stops its services until they join."
+            .to_owned(),
+    })
+}
+
 /// A part of the cluster that has quorum.
 pub(super) struct Side {
     pub(super) members: BTreeSet<u32>,
@@ -232,7 +315,7 @@ pub(super) fn both_quorate(case: &Case) -> Option<Answer> {
     let votes = small.votes.zip(large.votes);
     let why = match votes {
         Some(((total, expected), (others, all))) => {
-            format!("They count {total} of {expected} votes, and {others} of {all}")
+            format!("Votes: {total}/{expected} and {others}/{all}")
         }
         None => "Their logs say so".to_owned(),
     };
