@@ -7,6 +7,7 @@ mod flaps;
 mod links;
 mod loss;
 mod network;
+mod owner;
 mod packets;
 mod path;
 mod process;
@@ -59,7 +60,7 @@ const RULES: [(Kind, Rule); 68] = [
     (Reason, exchanged::links),
     (Fault, files::other_votes),
     (Reason, process::died),
-    (Reason, network::second_owner),
+    (Reason, owner::second_owner),
     (Reason, twin::replaced),
     (Reason, network::interface_gone),
     (Reason, network::unplugged),
@@ -72,7 +73,7 @@ const RULES: [(Kind, Rule); 68] = [
     (Fault, files::reload_refused),
     (Reason, process::does_not_start),
     (Fault, process::exited),
-    (Reason, network::loopback),
+    (Reason, owner::loopback),
     (Sign, process::restarted),
     (Sign, process::vanished),
     (Sign, process::gone),
