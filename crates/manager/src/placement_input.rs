@@ -23,6 +23,10 @@ use super::{History, NodeStatus, SharedState};
 use crate::NodeId;
 use crate::resource::Agent;
 
+/// A parameter of addresses that hosts send from, which their agent never sees. A running address only gains or loses its lease by a
+/// restart, and a changed parameter causes one.
+pub(super) const SOURCE: &str = "ringwright-source";
+
 /// Creates a set with a single pair that takes precedence over all others.
 pub(super) fn single_pair(id: &str, name: &str, value: &str) -> NvSet {
     let mut set = NvSet::default();
@@ -77,6 +81,10 @@ pub(super) fn placement_input(shared: &SharedState, mut cib: Cib, heard: &[NodeI
         let id = primitive.attrs.id().to_string();
         if blocked.contains(&id) {
             block_stop(primitive);
+        }
+        if base.dependents().has_source(base.document(), primitive) {
+            let set = format!("{SOURCE}-{id}");
+            primitive.params.push(single_pair(&set, SOURCE, "true"));
         }
         if leased.contains_key(&id) {
             primitive

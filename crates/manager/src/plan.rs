@@ -12,7 +12,7 @@ use super::fencing::{self, NotFencedReason};
 use super::graph::{Graph, Step, Work};
 use super::history::DIGEST;
 use super::maintenance;
-use super::placement_input::placement_input;
+use super::placement_input::{SOURCE, placement_input};
 use super::primitive::{self, base_id};
 use super::status::Presence;
 use super::unfinished::is_busy;
@@ -288,7 +288,8 @@ fn agent_work(
         digests.insert("migrate_source".to_string(), source);
         digests.insert("migrate_target".to_string(), target);
     }
-    let parameters: BTreeMap<String, String> = owned(&order.parameters);
+    let mut parameters: BTreeMap<String, String> = owned(&order.parameters);
+    parameters.remove(SOURCE);
     let timeout = match order.timeout_ms {
         0 => UNLIMITED,
         timeout => Duration::from_millis(timeout.into()),

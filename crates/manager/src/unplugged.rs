@@ -77,6 +77,15 @@ pub(super) fn place_without(
     options: &Options,
 ) -> Option<(Cib, Placement)> {
     let mut bans = unplugged(shared, cib);
+    // `IPsrcaddr` can't stop without a carrier, which would get the node fenced.
+    let is_source = |id: &str| {
+        let mut all = primitives(cib).into_iter();
+        all.any(|(it, _)| it.attrs.id() == id && shared.base.dependents().has_source(cib, it))
+    };
+    bans.retain(|&(id, node)| {
+        let mut now = placed.now.iter();
+        !(now.any(|it| base_id(&it.resource) == id && *it.node == *node) && is_source(id))
+    });
     while !bans.is_empty() {
         let mut changed = cib.clone();
         changed.constraints.extend(bans.iter().map(ban));

@@ -259,24 +259,51 @@ fn a_dependent_service_survives_a_short_pause() {
 
 /// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
 /// node is fenced.
-#[test]
-fn a_default_source_address_has_no_lease() {
-    let mut c = settled(3);
+/// Runs a group with an address, and with `IPsrcaddr` for it if `is_source`. Returns its node.
+fn run_site(c: &mut Cluster, is_source: bool) -> u32 {
     let parameter = |name: &str| {
         format!(
             "<instance_attributes id=\"{name}-a\"><nvpair id=\"{name}-b\" name=\"{name}\" value=\"10.0.0.9\"/></instance_attributes>"
         )
     };
-    let ip = ADDRESS.replace("<operations>", &format!("{}<operations>", parameter("ip")));
-    let source = parameter("ipaddress");
-    let source = format!(
-        "<primitive id=\"src\" class=\"ocf\" provider=\"heartbeat\" type=\"IPsrcaddr\">{source}</primitive>"
-    );
-    let group = format!("<group id=\"site\">{ip}{source}</group>");
+    let mut members = ADDRESS.replace("<operations>", &format!("{}<operations>", parameter("ip")));
+    if is_source {
+        members += "<primitive id=\"src\" class=\"ocf\" provider=\"heartbeat\" type=\"IPsrcaddr\">";
+        members += &(parameter("ipaddress") + "</primitive>");
+    }
+    let group = format!("<group id=\"site\">{members}</group>");
     c.change(1, configuration(&[("stonith-enabled", "false")], &group))
         .unwrap();
-    c.until("placed", |c| c.holders("src").len() == 1 && c.is_settled());
-    let home = c.world().holders("src")[0];
+    c.until("placed", |c| {
+        c.holders("ClusterIP").len() == 1
+            && c.holders("src").len() == usize::from(is_source)
+            && c.is_settled()
+    });
+    c.world().holders("ClusterIP")[0]
+}
+
+#[test]
+fn a_running_address_has_a_lease_only_while_it_is_no_source() {
+    let mut c = settled(3);
+    for is_source in [false, true, false] {
+        let home = run_site(&mut c, is_source);
+        assert_eq!(c.manager(home).leases().count(), usize::from(!is_source));
+    }
+}
+
+#[test]
+fn a_source_address_stays_on_an_unplugged_interface() {
+    let mut c = settled(3);
+    let home = run_site(&mut c, true);
+    super::running::unplug(&mut c, home, Some("10.0.0.2/24 eth1"));
+    c.until("settled", Step::is_settled);
+    assert_eq!(c.holders("ClusterIP"), [home]);
+}
+
+#[test]
+fn a_default_source_address_has_no_lease() {
+    let mut c = settled(3);
+    let home = run_site(&mut c, true);
     assert_eq!(c.manager(home).leases().count(), 0);
     c.crash(home);
     c.until("twice, as with Pacemaker and fencing off", |c| {

@@ -400,7 +400,7 @@ fn attributes_set_in_notifications_delay_no_action() {
     }
 }
 
-fn unplug(c: &mut Cluster, node: u32, interfaces: Option<&str>) {
+pub(super) fn unplug(c: &mut Cluster, node: u32, interfaces: Option<&str>) {
     let change = Change::Attribute {
         node: format!("node{node}"),
         name: UNPLUGGED.into(),
