@@ -1,4 +1,4 @@
-//! `crm_resource`, as far as agents use it: where a resource runs, its meta attributes and what it needs.
+//! `crm_resource`, as far as agents use it: where a resource runs or must not, and its values.
 
 use std::fmt::Write;
 
@@ -6,7 +6,7 @@ use clap::Parser;
 use ringwright_placement::cib::{NvSet, Primitive, Resource};
 
 use super::{CommandError, CommandResult, configuration, control, status};
-use crate::edit::resource::set_utilization;
+use crate::edit::resource::{Relocation, ban, inside, set_utilization};
 
 /// Options of `crm_resource`.
 #[derive(Debug, Parser)]
@@ -22,6 +22,12 @@ pub(super) struct Options {
     /// Print where it runs
     #[arg(short = 'W', long)]
     locate: bool,
+    /// Keep it off the node given by --node
+    #[arg(short = 'B', long, requires = "node")]
+    ban: bool,
+    /// The node to ban
+    #[arg(short = 'N', long, value_name = "NAME")]
+    node: Option<String>,
     /// Read a meta attribute, such as `notify`
     #[arg(short, long)]
     meta: bool,
@@ -49,6 +55,21 @@ impl Options {
     pub(super) fn run(self) -> CommandResult {
         if self.locate {
             return self.place();
+        }
+        if self.ban {
+            let relocation = Relocation {
+                resource: &self.resource,
+                node: self.node.as_deref(),
+                promoted: false,
+                current_nodes: &[],
+                until: None,
+            };
+            let description = configuration().change(|cib| ban(cib, &relocation))?;
+            return Ok(if self.quiet {
+                String::new()
+            } else {
+                description + "\n"
+            });
         }
         if let Some(name) = &self.get_parameter {
             return self.value(name);
@@ -82,7 +103,11 @@ impl Options {
 
     fn place(&self) -> CommandResult {
         let state = control().resources()?;
-        let own = |id: &str| id == self.resource || id.split(':').next() == Some(&self.resource);
+        let cib = configuration().read()?;
+        let ids = inside(&cib, &self.resource);
+        let own = |id: &str| {
+            id == self.resource || id.split(':').next().is_some_and(|id| ids.contains(&id))
+        };
         let mut output = String::new();
         for resource in state.resources.iter().filter(|it| own(&it.id)) {
             for node in &resource.nodes {
@@ -111,8 +136,10 @@ impl Options {
         let found = found.unwrap_or_default();
         let sets = if self.utilization {
             found.utilization
-        } else {
+        } else if self.meta {
             found.meta
+        } else {
+            found.params
         };
         let value = sets.iter().find_map(|set| set.get(name));
         if value.is_none() {
@@ -126,12 +153,14 @@ impl Options {
 /// A resource's own sets of values, then those of the group and clone around it.
 #[derive(Default)]
 struct Sets<'a> {
+    params: Vec<&'a NvSet>,
     meta: Vec<&'a NvSet>,
     utilization: Vec<&'a NvSet>,
 }
 
 fn of_primitive(primitive: &Primitive) -> Sets<'_> {
     Sets {
+        params: primitive.params.iter().collect(),
         meta: primitive.meta.iter().collect(),
         utilization: primitive.utilization.iter().collect(),
     }

@@ -190,7 +190,7 @@ pub(super) fn check(before: &Document, after: &Document) -> Result<(), Failure> 
 }
 
 /// Returns `admin_epoch` and `epoch`.
-fn version(cib: &Document) -> (u64, u64) {
+pub(super) fn version(cib: &Document) -> (u64, u64) {
     let number = |name| {
         cib.attrs
             .get(name)

@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use ringwright_command::Failure;
 
 use super::Outcome;
-use super::cib::check;
+use super::cib::{check, version};
 use crate::configuration::{Configuration, Target};
 use crate::edit::section;
 use crate::place::input;
@@ -55,7 +55,7 @@ Examples:
         /// The same as scope=configuration
         #[arg(long)]
         config: bool,
-        /// Push it even if new resources don't match their agents' descriptions, or constraints name what doesn't exist
+        /// Push it even if it is older than the configuration, new resources don't match their agents' descriptions, or constraints name what doesn't exist
         #[arg(long)]
         force: bool,
         #[command(flatten)]
@@ -135,6 +135,11 @@ fn push(
         .transpose()?;
     let sections = section::of_scope(scope.unwrap_or("configuration"))?;
     target.change(|cib| {
+        if before.is_none() && scope.is_none() && !force && version(&after) < version(cib) {
+            return Err(Failure::new(
+                "the file is older than the configuration, and would undo later changes; `diff-against=ORIGINAL` keeps them, --force pushes it anyway",
+            ));
+        }
         let current = cib.clone();
         match &before {
             Some((_, before)) => section::merge(before, &after, cib)?,

@@ -7,6 +7,7 @@ use clap::Args;
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::NodeState;
+use ringwright_placement::cib::Constraint;
 use ringwright_placement::{Cib, Options, Role, Verb, active, place};
 
 use crate::configuration::Target;
@@ -61,8 +62,16 @@ impl Destination {
         let after = self.current_nodes(&now);
         let hint = format!("`ringwright resource clear {id}` removes the constraint");
         if after == before || after.is_empty() {
+            // Other constraints of `move` and `ban` are as they were.
+            let is_ours = |it: &Constraint| {
+                it.attrs().id().starts_with("cli-") && !cib.constraints.contains(it)
+            };
+            self.target.configuration.change(|now| {
+                now.constraints.retain(|it| !is_ours(it));
+                Ok(())
+            })?;
             return Err(Failure::new(format!(
-                "{id} has not moved: see `ringwright status`; {hint}"
+                "{id} has not moved, and its constraint is removed: `ringwright place --why {id}` says why"
             )));
         }
         let mut out = anstream::stdout().lock();

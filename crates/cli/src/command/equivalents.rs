@@ -3,7 +3,7 @@
 const DEBUG: &str = "why an agent failed is shown by `ringwright status`";
 
 /// The words of a pcs or crmsh command, and its equivalent or a hint.
-const EQUIVALENTS: [(&str, &str); 85] = [
+const EQUIVALENTS: [(&str, &str); 88] = [
     (
         "acl",
         "only root and the daemon's user may change a cluster",
@@ -43,6 +43,9 @@ const EQUIVALENTS: [(&str, &str); 85] = [
         "cluster setup",
         "write /etc/corosync/corosync.conf, then `ringwright check --local` and `ringwright keygen`",
     ),
+    ("cluster standby", "`ringwright node standby`"),
+    ("cluster unstandby", "`ringwright node unstandby`"),
+    ("stonith cleanup", "`ringwright resource cleanup`"),
     ("cluster start", "`systemctl start ringwright`"),
     ("cluster status", "`ringwright status`"),
     ("cluster stop", "`systemctl stop ringwright`"),
@@ -157,6 +160,50 @@ const EQUIVALENTS: [(&str, &str); 85] = [
     ),
 ];
 
+/// Words and options of pcs that a ringwright command lacks: the command, the word, and what to do instead.
+const OPTIONS: [(&str, &str, &str); 8] = [
+    (
+        "resource config",
+        "--output-format",
+        "`ringwright cib show --crm` prints text that `cib load` reads",
+    ),
+    (
+        "resource disable",
+        "--safe",
+        "`ringwright constraint ref ID` shows what depends on it",
+    ),
+    (
+        "resource disable",
+        "--simulate",
+        "`ringwright constraint ref ID` shows what depends on it",
+    ),
+    (
+        "resource failcount",
+        "reset",
+        "use `ringwright resource cleanup`",
+    ),
+    (
+        "resource move",
+        "--strict",
+        "`ringwright place --why ID --node NODE` shows what keeps it away",
+    ),
+    (
+        "stonith fence",
+        "--off",
+        "use `ringwright property set stonith-action=off` first",
+    ),
+    (
+        "stonith history",
+        "cleanup",
+        "`ringwright stonith confirm NODE` ends a fencing that keeps failing",
+    ),
+    (
+        "stonith history",
+        "update",
+        "all members have the same history",
+    ),
+];
+
 /// Returns the equivalent of a pcs or crmsh command line, if it is one.
 pub(crate) fn equivalent(words: &[String]) -> Option<String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -165,6 +212,18 @@ pub(crate) fn equivalent(words: &[String]) -> Option<String> {
         words => (None, words),
     };
     let line = words.get(..2).unwrap_or(words).join(" ");
+    let has = |option: &str| {
+        words
+            .iter()
+            .skip(2)
+            .any(|word| word.split('=').next() == Some(option))
+    };
+    if let Some((_, option, here)) = OPTIONS
+        .iter()
+        .find(|(known, option, _)| *known == line && has(option))
+    {
+        return Some(format!("`ringwright {line}` has no `{option}`: {here}"));
+    }
     let is_it = |known: &str| known == line || words.first() == Some(&known);
     let found = EQUIVALENTS.iter().find(|(known, _)| is_it(known));
     match (found, shell) {
@@ -194,6 +253,10 @@ mod tests {
             (
                 "crm resource stop web",
                 "`resource stop` is not a ringwright command; use `ringwright resource disable`",
+            ),
+            (
+                "resource failcount reset web",
+                "`ringwright resource failcount` has no `reset`: use `ringwright resource cleanup`",
             ),
             (
                 "pcs resource enable web",

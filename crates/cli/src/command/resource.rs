@@ -15,7 +15,7 @@ use super::Outcome;
 use super::defaults::Defaults;
 use super::destination::Destination;
 use super::installed::{Agents, Description, check_device, full_name};
-use super::restart::{FailCount, Restart};
+use super::restart::{FailCount, Restart, instances};
 use super::structure::{Structure, check_promotable};
 use super::utilization::Utilization;
 use super::validate::{describe, warn_of_unknown};
@@ -420,11 +420,32 @@ impl ResourceArgs {
     }
 
     pub(super) fn enable(&self) -> Result<(), Failure> {
-        self.each(|cib, id| resource::set_disabled(cib, id, false))
+        self.each(|cib, id| resource::set_disabled(cib, id, false))?;
+        self.check_running(true)
     }
 
     pub(super) fn disable(&self) -> Result<(), Failure> {
-        self.each(|cib, id| resource::set_disabled(cib, id, true))
+        self.each(|cib, id| resource::set_disabled(cib, id, true))?;
+        self.check_running(false)
+    }
+
+    /// After `--wait`, fails unless the resources run, or are stopped, as `wanted`.
+    fn check_running(&self, wanted: bool) -> Result<(), Failure> {
+        if self.target.wait.is_none() {
+            return Ok(());
+        }
+        let cib = self.target.configuration.read()?;
+        let state = self.target.configuration.cluster()?.resources()?;
+        for id in tag::resolved(&cib, &self.resources) {
+            let is_device = agent_of(&cib, &id).is_some_and(|agent| agent.is_device());
+            if !is_device && (instances(&state, &resource::inside(&cib, &id)) > 0) != wanted {
+                let found = if wanted { "is not" } else { "is still" };
+                return Err(Failure::new(format!(
+                    "{id} {found} running: see `ringwright status`"
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn each(&self, edit: fn(&mut Cib, &str) -> EditResult) -> Result<(), Failure> {

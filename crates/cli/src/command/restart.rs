@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use clap::Args;
 use ringwright_command::Failure;
+use ringwright_control::resources::Resources;
+use ringwright_placement::{Options, ResourceOverview, overview};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::sleep;
@@ -43,6 +45,13 @@ impl Restart {
                 "{id} is not running: see `ringwright status`"
             )));
         }
+        if overview(&cib, &Options::default())
+            .is_ok_and(|shown| is_unmanaged(&shown.resources, &inside))
+        {
+            return Err(Failure::new(format!(
+                "{id} is unmanaged or in maintenance, so the cluster won't stop it"
+            )));
+        }
         let mut poller = Poller::new()?;
         let role = self.configuration.change(|cib| {
             let role = resource::target_role(cib, id)?;
@@ -62,12 +71,7 @@ impl Restart {
     /// Returns the number of running instances.
     fn running(&self, inside: &[String]) -> Result<usize, Failure> {
         let resources = self.configuration.cluster()?.resources()?;
-        let is_member = |id: &str| {
-            let plain = id.split(':').next().unwrap_or_default();
-            inside.iter().any(|it| it == plain)
-        };
-        let members = resources.resources.iter().filter(|it| is_member(&it.id));
-        Ok(members.map(|it| it.nodes.len() + it.maybe.len()).sum())
+        Ok(instances(&resources, inside))
     }
 
     fn until(
@@ -89,6 +93,25 @@ impl Restart {
         }
         Ok(())
     }
+}
+
+/// Returns the number of instances of these resources that run or may run.
+pub(super) fn instances(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
+    let is_member = |id: &str| {
+        let plain = id.split(':').next().unwrap_or_default();
+        ids.iter().any(|it| it.as_ref() == plain)
+    };
+    let members = state.resources.iter().filter(|it| is_member(&it.id));
+    members.map(|it| it.nodes.len() + it.maybe.len()).sum()
+}
+
+/// Returns true if the cluster doesn't manage one of the resources with these ids.
+fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
+    shown.iter().any(|it| {
+        let id = it.id.split(':').next().unwrap_or_default();
+        (it.unmanaged || it.maintenance) && ids.iter().any(|one| one == id)
+            || is_unmanaged(&it.children, ids)
+    })
 }
 
 /// Waits between status queries. A signal interrupts this with an error, so that the resource doesn't stay stopped.

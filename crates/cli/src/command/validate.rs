@@ -5,15 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use ringwright_command::{Failure, near};
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::agent::MetaData;
-use ringwright_node::manager::{OptionError, agent_of, check_meta, meta_names};
+use ringwright_node::manager::{
+    OptionError, agent_of, check_meta, check_option, meta_names, option_names,
+};
 use ringwright_node::resource::{Agent, Class};
 use ringwright_placement::Cib;
 use ringwright_placement::cib::{Constraint, Expression, Primitive, Resource, Rule};
 
 use crate::edit::create::check_parameters;
-use crate::edit::find;
 use crate::edit::pairs::Pair;
 use crate::edit::resource::check_address;
+use crate::edit::{find, operation, property};
 
 /// Returns the errors that are new in `after`, one per line.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
@@ -25,6 +27,7 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
         .filter(|it| !known.contains(it))
     {
         let id = primitive.attrs.id();
+        lines.extend(operation_errors(primitive));
         let Some(agent) = agent_of(after, id) else {
             continue;
         };
@@ -44,10 +47,45 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
             ));
         }
     }
+    let known = property::list(before);
+    for (name, value) in property::list(after)
+        .iter()
+        .filter(|it| !known.contains(it))
+    {
+        // Agents keep values of their own there.
+        if check_option(name, value) == Err(OptionError::Unknown) {
+            let near = near::suggest(name, option_names());
+            anstream::eprintln!("warning: unknown cluster option `{name}`{near}: it has no effect");
+        }
+    }
     let known = &before.constraints;
     let new = after.constraints.iter().filter(|it| !known.contains(it));
     lines.extend(new.flat_map(|constraint| unknown_references(after, constraint)));
     Ok(lines)
+}
+
+/// Returns an error for each misspelt option of an operation. Other unknown names may be parameters for the agent.
+fn operation_errors(primitive: &Primitive) -> impl Iterator<Item = String> {
+    let meta = primitive
+        .operations
+        .iter()
+        .flat_map(|it| it.meta.iter().chain(&it.params));
+    let names = meta
+        .flat_map(|set| &set.pairs)
+        .filter_map(|pair| pair.get("name"));
+    let attrs = primitive
+        .operations
+        .iter()
+        .flat_map(|it| it.attrs.iter().map(|(name, _)| name));
+    let misspelt = names
+        .chain(attrs)
+        .filter_map(|name| Some((name, operation::misspelt(name)?)));
+    misspelt.map(|(name, near)| {
+        format!(
+            "{}: an operation has no option `{name}`; similar: {near}",
+            primitive.attrs.id()
+        )
+    })
 }
 
 fn error_lines(checked: Result<(), Failure>) -> Option<String> {

@@ -65,6 +65,17 @@ pub(super) fn check_name(name: &str) -> EditResult {
     refuse(format!("no operation named `{name}`{near}"))
 }
 
+/// Returns the option of operations that `name` nearly is: it begins alike, and is about as long.
+pub(crate) fn misspelt(name: &str) -> Option<&'static str> {
+    let mut known = OPTIONS.iter().map(|(known, _)| *known);
+    let is_near = |known: &&str| {
+        known.get(..4).is_some_and(|start| name.starts_with(start))
+            && known.len().abs_diff(name.len()) <= 1
+    };
+    let is_known = known.clone().any(|known| known == name);
+    known.find(is_near).filter(|_| !is_known)
+}
+
 /// Parses an option of the operation `name`.
 pub(super) fn option(name: &str, word: &str) -> EditResult<Pair> {
     let (key, value) = pair(word)?;

@@ -55,7 +55,7 @@ impl Remedy {
 pub(super) fn preference(cib: &Cib, id: &str, node: &str, score: Score, promoted: bool) -> Remedy {
     let score = label::number(score);
     let words = if promoted {
-        format!("{id} rule role=Promoted score={score} #uname eq {node}")
+        format!("{id} rule role=Promoted score={score} '#uname' eq {node}")
     } else {
         format!("{id} prefers {node}={score}")
     };

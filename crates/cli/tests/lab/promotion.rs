@@ -54,6 +54,41 @@ fn agent_commands_match_pacemaker() {
     assert_eq!(starts(), 2);
     let output = lab.exec(2, &[ringwright, "resource", "failcount", "show", "web"]);
     assert_eq!(String::from_utf8_lossy(&output.stdout), "no failures\n");
+    commands_without_effect_fail(&lab);
+}
+
+/// Continues with `web` on host 1.
+fn commands_without_effect_fail(lab: &Lab) {
+    let run = |words: &str| call(lab, 1, &format!("cd /run; {RINGWRIGHT} {words}"));
+    let succeeds = |words: &str| assert!(run(words).status.success(), "{words}");
+    let fails = |words: &str, why: &str| {
+        let output = run(words);
+        let is_reported = String::from_utf8_lossy(&output.stderr).contains(why);
+        assert!(
+            !output.status.success() && is_reported,
+            "{words}: {output:?}"
+        );
+    };
+    succeeds("cluster cib old.xml");
+    // As `pgsql` bans a node whose data is too new.
+    assert!(
+        call(lab, 1, "crm_resource -B -r web -N n2 -Q")
+            .status
+            .success()
+    );
+    fails("cluster cib-push old.xml", "older than the configuration");
+    succeeds("resource unmanage web");
+    fails("resource restart web", "unmanaged");
+    fails("resource disable web --wait=20", "is still running");
+    succeeds("resource manage web");
+    succeeds("resource ban web n1 --wait=20");
+    fails("resource enable web --wait=20", "is not running");
+    call(
+        lab,
+        1,
+        "echo primitive d Dummy op monitor intervall=5s > /run/new.crm",
+    );
+    fails("cib load new.crm", "no option `intervall`");
 }
 
 /// Returns the host of the promoted instance, if there is one.
