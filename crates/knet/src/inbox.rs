@@ -71,18 +71,51 @@ impl Inbox {
 
     /// Adds a fragment to its message; returns the message if it is complete.
     fn join(&mut self, data: &Data<'_>) -> Result<Option<Vec<u8>>, DropReason> {
-        if !self.reassembly.has(data.seq) {
+        if self.seen.begin(data.seq) {
+            // Fragments with this number may be left from before the node restarted.
             let seen = &self.seen;
-            self.reassembly.retain(|seq| !seen.is_expired(seq));
-            if !self.seen.begin(data.seq) {
-                // The rest of a message that was dropped.
-                return Ok(None);
-            }
+            self.reassembly
+                .retain(|seq| seq != data.seq && !seen.is_expired(seq));
+        } else if !self.reassembly.has(data.seq) {
+            // The rest of a message that was dropped.
+            return Ok(None);
         }
         match self.reassembly.add(data) {
             Progress::Missing => Ok(None),
             Progress::Complete(message) => Ok(Some(message)),
             Progress::Contradiction => Err(DropReason::Malformed),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fragments_from_before_a_restart_are_not_joined_with_new_ones() {
+        let half = |fragment, payload| Data {
+            seq: 7,
+            compression: 0,
+            broadcast: true,
+            fragments: 2,
+            fragment,
+            channel: 0,
+            payload,
+        };
+        let mut inbox = Inbox::default();
+        assert_eq!(inbox.take(&half(2, b"old")), Ok(Received::Fragment));
+        let ping = Ping {
+            link: 0,
+            time: [0; 16],
+            seq: 0,
+            timed: true,
+        };
+        assert_eq!(inbox.ping(ping), SenderState::Restarted);
+        assert_eq!(inbox.take(&half(1, b"all ")), Ok(Received::Fragment));
+        assert_eq!(
+            inbox.take(&half(2, b"new")),
+            Ok(Received::Message(b"all new".into()))
+        );
     }
 }
