@@ -115,7 +115,12 @@ impl SendThread {
     }
 }
 
+#[cfg(target_os = "linux")]
 fn own_id() -> Option<u32> {
-    let path = std::fs::read_link("/proc/thread-self").ok()?;
-    path.file_name()?.to_str()?.parse().ok()
+    nix::unistd::gettid().as_raw().try_into().ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn own_id() -> Option<u32> {
+    None
 }
