@@ -38,7 +38,8 @@ impl AddressDependents {
 
     /// Returns true if hosts send from the address of this resource by default.
     pub(super) fn has_source(&self, cib: &Cib, primitive: &Primitive) -> bool {
-        !self.sources.is_disjoint(&floating(cib, primitive))
+        // Every plan asks this of every resource, and sources are rare.
+        !self.sources.is_empty() && !self.sources.is_disjoint(&floating(cib, primitive))
     }
 }
 
