@@ -65,7 +65,7 @@ pub struct Data<'a> {
     pub seq: u16,
     /// Model with which the whole message is compressed; 0 for none.
     pub compression: u8,
-    /// True if the message goes to all nodes. Receivers ignore it.
+    /// True if the message goes to all nodes. A starting node takes any other message for a token.
     pub broadcast: bool,
     /// Number of fragments, 1 for a whole message.
     pub fragments: u8,
@@ -135,7 +135,7 @@ pub struct Relaying {
 /// Data that is forwarded by other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Detour<'a> {
-    /// Its addresses.
+    /// Destination, origin and remaining hops.
     pub relaying: Relaying,
     /// The data as its origin encoded it.
     pub data: Data<'a>,
@@ -144,7 +144,7 @@ pub struct Detour<'a> {
 /// A ping or its answer that is forwarded by other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RelayedPing {
-    /// Its addresses.
+    /// Destination, origin and remaining hops.
     pub relaying: Relaying,
     /// True for the answer.
     pub is_answer: bool,

@@ -307,7 +307,7 @@ fn decode_mcast_head(
 }
 
 /// If a complete message is a valid [`Message::Mcast`], cuts it down to its data, and returns the group and the process. Nearly all
-/// messages are, and this takes half as long as decoding them.
+/// messages are, and this spares them the copies of a full decoding.
 #[inline]
 pub(crate) fn strip_mcast(message: &mut Bytes) -> Option<(GroupName, u32)> {
     let mut r = Reader::new(service_body(message)?);
