@@ -91,7 +91,7 @@ pub use lease::{LEASE_MIN, wait_of};
 pub use message::FEATURE;
 pub use nodelist::Nodelist;
 pub use options::{OptionError, check_meta, check_option, meta_names, option_names};
-pub use primitive::agent_of;
+pub use primitive::{agent_of, base_id};
 pub use shared::{ClusterSecret, SharedState};
 pub use status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfenced};
 pub use stored_cib::{CibVersion, ConfigMark, Damaged, StoredCib};

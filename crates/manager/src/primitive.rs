@@ -118,7 +118,8 @@ pub(super) fn agent(cib: &Cib, primitive: &Primitive) -> Result<Agent, AgentErro
 }
 
 /// Returns a resource's id without the instance number.
-pub(super) fn base_id(id: &str) -> &str {
+#[must_use]
+pub fn base_id(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
 }
 

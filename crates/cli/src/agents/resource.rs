@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use clap::Parser;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::{NvSet, Primitive, Resource};
 
 use super::{CommandError, CommandResult, configuration, control, status};
@@ -105,9 +106,7 @@ impl Options {
         let state = control().resources()?;
         let cib = configuration().read()?;
         let ids = inside(&cib, &self.resource);
-        let own = |id: &str| {
-            id == self.resource || id.split(':').next().is_some_and(|id| ids.contains(&id))
-        };
+        let own = |id: &str| id == self.resource || ids.contains(&base_id(id));
         let mut output = String::new();
         for resource in state.resources.iter().filter(|it| own(&it.id)) {
             for node in &resource.nodes {

@@ -12,9 +12,6 @@ use super::sanitized;
 /// A stop of more seconds than this is worth a warning: watchdogs reset a host whose cluster stands still for too long.
 const WATCHDOG: f64 = 30.0;
 
-/// Default of `quorum.device.sync_timeout` in seconds.
-const SYNC_TIMEOUT: f64 = 30.0;
-
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
 /// the effect of a lost node.
 pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::Result<()> {
@@ -84,9 +81,7 @@ fn losses(config: &Config) -> String {
     }
     let mut options = config.quorum_options();
     if let Some(device) = options.device {
-        let wait = device
-            .sync_timeout
-            .map_or(SYNC_TIMEOUT, |ms| f64::from(ms) / 1000.0);
+        let wait = device.sync_timeout().as_secs_f64();
         stops = format!("{stops}, then up to {wait:.0} s for the quorum device");
         let is_ffsplit = config.cmap.text("quorum.device.net.algorithm") == Some("ffsplit");
         // corosync-qdevice doesn't start with other votes.

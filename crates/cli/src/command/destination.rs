@@ -7,6 +7,7 @@ use clap::Args;
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::NodeState;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::Constraint;
 use ringwright_placement::{Cib, Options, Role, Verb, active, place};
 
@@ -62,7 +63,7 @@ impl Destination {
         let after = self.current_nodes(&now);
         let hint = format!("`ringwright resource clear {id}` removes the constraint");
         if after == before || after.is_empty() {
-            // Other constraints of `move` and `ban` are as they were.
+            // Constraints of earlier bans stay.
             let is_ours = |it: &Constraint| {
                 it.attrs().id().starts_with("cli-") && !cib.constraints.contains(it)
             };
@@ -197,8 +198,7 @@ fn written(time: &jiff::Zoned) -> String {
 
 /// Returns true if an instance is one of the resource or its members.
 fn is_inside(cib: &Cib, id: &str, instance: &str) -> bool {
-    let name = instance.split(':').next().unwrap_or_default();
-    resource::inside(cib, id).contains(&name)
+    resource::inside(cib, id).contains(&base_id(instance))
 }
 
 /// Returns true if a resource would stay in place without the constraints of `move` and `ban`.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_command::Failure;
 use ringwright_control::resources::Resources;
+use ringwright_node::manager::base_id;
 use ringwright_placement::{Options, ResourceOverview, overview};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -97,10 +98,7 @@ impl Restart {
 
 /// Returns the number of instances of these resources that run or may run.
 pub(super) fn instances(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
-    let is_member = |id: &str| {
-        let plain = id.split(':').next().unwrap_or_default();
-        ids.iter().any(|it| it.as_ref() == plain)
-    };
+    let is_member = |id: &str| ids.iter().any(|it| it.as_ref() == base_id(id));
     let members = state.resources.iter().filter(|it| is_member(&it.id));
     members.map(|it| it.nodes.len() + it.maybe.len()).sum()
 }
@@ -108,7 +106,7 @@ pub(super) fn instances(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
 /// Returns true if the cluster doesn't manage one of the resources with these ids.
 fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
     shown.iter().any(|it| {
-        let id = it.id.split(':').next().unwrap_or_default();
+        let id = base_id(&it.id);
         (it.unmanaged || it.maintenance) && ids.iter().any(|one| one == id)
             || is_unmanaged(&it.children, ids)
     })

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_control::resources::{NodeState, Resources};
+use ringwright_node::manager::base_id;
 use ringwright_placement::{
     Cause, Cib, NodeOverview, Options, Overview, Placement, Reason, ResourceKind, ResourceOverview,
     Role, overview, place,
@@ -38,16 +39,12 @@ struct View<'a> {
     shown: &'a Overview,
 }
 
-fn plain(id: &str) -> &str {
-    id.split(':').next().unwrap_or(id)
-}
-
 impl View<'_> {
     fn collect(&self, resource: &ResourceOverview, reasons: &mut BTreeMap<String, String>) {
         match resource.kind {
             ResourceKind::Primitive if resource.blocked || !self.runs(resource) => {
                 let why = self.why(resource);
-                reasons.insert(plain(&resource.id).to_owned(), why);
+                reasons.insert(base_id(&resource.id).to_owned(), why);
             }
             ResourceKind::Clone if resource.children.iter().any(|child| self.runs(child)) => {
                 reasons.extend(self.unpromoted(resource));
@@ -66,7 +63,7 @@ impl View<'_> {
 
     /// Explains why no instance is promoted, if none has a promotion score.
     fn unpromoted(&self, clone: &ResourceOverview) -> Option<(String, String)> {
-        let id = plain(&clone.children.first()?.id);
+        let id = base_id(&clone.children.first()?.id);
         let is_promoted = |child: &ResourceOverview| child.role == Role::Promoted;
         if !clone.promotable
             || clone.children.iter().any(is_promoted)
@@ -98,12 +95,12 @@ impl View<'_> {
 
     fn runs_anywhere(&self, id: &str) -> bool {
         let mut all = self.shown.resources.iter();
-        let is_it = |resource: &&ResourceOverview| plain(&resource.id) == plain(id);
+        let is_it = |resource: &&ResourceOverview| base_id(&resource.id) == base_id(id);
         all.find(is_it).is_some_and(|resource| self.runs(resource))
     }
 
     fn why(&self, resource: &ResourceOverview) -> String {
-        let id = plain(&resource.id);
+        let id = base_id(&resource.id);
         let state = self.snapshot.resources.iter().find(|state| state.id == id);
         let maybe = state.map_or(&[][..], |state| &state.maybe);
         if let Some(why) = self.snapshot.standing.get(id) {
@@ -281,7 +278,7 @@ impl View<'_> {
         }
         let reasons = self.placed.reasons.iter();
         let mut reasons =
-            reasons.filter(|reason| plain(&reason.resource) == id && reason.node == *name);
+            reasons.filter(|reason| base_id(&reason.resource) == id && reason.node == *name);
         let is_against = |reason: &&Reason| reason.after.is_none_or(|score| score < 0);
         let reason = match reasons.clone().next_back() {
             None if self.is_asymmetric() => return plain_cause("not named by any constraint"),
@@ -322,7 +319,7 @@ impl View<'_> {
     fn failed(&self, id: &str, node: &str) -> String {
         let failures = self.snapshot.failures.iter().rev();
         let mut own =
-            failures.filter(|failure| plain(&failure.resource) == id && failure.node == node);
+            failures.filter(|failure| base_id(&failure.resource) == id && failure.node == node);
         let last = own.clone().next();
         let tried = match last.map(|failure| failure.operation.as_str()) {
             Some("monitor_0") => "failed to check if it runs there",

@@ -86,7 +86,9 @@ impl DeviceOptions {
         millis(self.timeout.unwrap_or(10_000))
     }
 
-    pub(super) fn sync_timeout(self) -> Duration {
+    /// Returns `sync_timeout`, or its default.
+    #[must_use]
+    pub fn sync_timeout(self) -> Duration {
         millis(self.sync_timeout.unwrap_or(30_000))
     }
 }
