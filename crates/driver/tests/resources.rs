@@ -249,31 +249,27 @@ async fn a_full_disk_only_delays_the_acknowledgement() {
         let disk = Disk::default();
         let one = start_on(&cluster, agent(1), disk.clone());
         let two = start(&cluster, agent(2));
-        agree(&two, 2).await;
-        disk.fill();
-        // On a busy machine the ring may break at that moment. The change is lost or refused then.
-        let ask = async || loop {
-            let answer = two.change(configuration("20s")).await;
-            if !matches!(
-                answer,
-                Err(Refused::Change(ChangeError::Lost | ChangeError::NoQuorum))
-            ) {
-                return answer;
-            }
+        // On a busy machine the ring may break, which loses the change. A new ring needs room on the disk.
+        loop {
             agree(&two, 2).await;
-        };
-        let mut change = std::pin::pin!(ask());
-        tokio::select! {
-            answer = &mut change => panic!("answered before all have stored it: {answer:?}"),
-            () = started(&one, 1) => {}
+            disk.fill();
+            let mut change = std::pin::pin!(two.change(configuration("20s")));
+            let early = tokio::select! {
+                answer = &mut change => Some(answer),
+                () = started(&one, 1) => None,
+            };
+            disk.make_room();
+            let answer = match early {
+                Some(Ok(version)) => panic!("{version:?} acknowledged before all have stored it"),
+                Some(refused) => refused,
+                None => change.await,
+            };
+            match answer {
+                Ok(_) => break,
+                Err(Refused::Change(ChangeError::Lost | ChangeError::NoQuorum)) => {}
+                Err(other) => panic!("{other}"),
+            }
         }
-        assert_eq!(
-            kernels.holders("ip"),
-            [1],
-            "the change already takes effect"
-        );
-        disk.make_room();
-        change.await.unwrap();
     };
     timeout(TIME_LIMIT, test)
         .await

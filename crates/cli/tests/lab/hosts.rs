@@ -100,10 +100,12 @@ impl Lab {
         text
     }
 
-    /// Writes the host's corosync.conf.
+    /// Replaces the host's corosync.conf atomically, as its daemon may still be reading it for an earlier reload.
     pub(crate) fn configure(&self, host: usize, text: &str) {
         let file = self.dir(host).join("etc/corosync.conf");
-        std::fs::write(&file, text).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
+        let new = file.with_extension("new");
+        let written = std::fs::write(&new, text).and_then(|()| std::fs::rename(&new, &file));
+        written.unwrap_or_else(|e| panic!("{}: {e}", file.display()));
     }
 
     pub(crate) fn start(&self, host: usize) {
