@@ -3,7 +3,7 @@
 
 use std::io::{self, Write};
 
-use ringwright_config::lint::Cluster;
+use ringwright_config::lint::{Cluster, device_starts};
 use ringwright_config::{Config, Link, LinkProtocol, Transport};
 use ringwright_totem::quorum::Options;
 
@@ -83,9 +83,7 @@ fn losses(config: &Config) -> String {
     if let Some(device) = options.device {
         let wait = device.sync_timeout().as_secs_f64();
         stops = format!("{stops}, then up to {wait:.0} s for the quorum device");
-        let is_ffsplit = config.cmap.text("quorum.device.net.algorithm") == Some("ffsplit");
-        // corosync-qdevice doesn't start with other votes.
-        options.device = Some(device).filter(|_| !is_ffsplit || device.votes == Some(1));
+        options.device = Some(device).filter(|_| device_starts(config));
     }
     if options.two_node != 0 && count > 2 {
         return format!("{stops}; with `two_node`, one or two isolated nodes also continue");
@@ -171,10 +169,11 @@ mod tests {
     fn a_quorum_device_adds_its_wait_and_votes_only_if_it_starts() {
         let of = |votes: &str| {
             let nodes = "node {\nnodeid: 1\nring0_addr: 10.0.0.1\n}\nnode {\nnodeid: 2\nring0_addr: 10.0.0.2\n}\n";
-            let device =
-                format!("device {{\nmodel: net\n{votes}net {{\nalgorithm: ffsplit\n}}\n}}\n");
+            let device = format!("device {{\nmodel: net\n{votes}net {{\nhost: q\n}}\n}}\n");
             let quorum = format!("quorum {{\nprovider: corosync_votequorum\n{device}}}\n");
-            let text = format!("totem {{\nversion: 2\n}}\nnodelist {{\n{nodes}}}\n{quorum}");
+            let text = format!(
+                "totem {{\nversion: 2\ncluster_name: c\n}}\nnodelist {{\n{nodes}}}\n{quorum}"
+            );
             losses(&ringwright_config::parse("corosync.conf", text).config)
         };
         assert!(

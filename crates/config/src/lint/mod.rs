@@ -31,6 +31,7 @@ pub use crate::CorosyncVersion;
 pub use cluster::{Cluster, Host, KeyFile, key_hash};
 pub use fix::{Edit, Fixed, fix};
 pub use rule::{Finding, Label, Rule};
+pub use rules::device_starts;
 
 use rule::{Check, Findings};
 

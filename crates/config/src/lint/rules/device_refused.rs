@@ -1,5 +1,6 @@
 //! A quorum device that corosync-qdevice does not start.
 
+use super::device_votes::ffsplit_error;
 use super::{Check, Cluster, Findings, Rule, Severity};
 use crate::Config;
 
@@ -28,6 +29,12 @@ fn check(cluster: &Cluster, found: &mut Findings) {
             found.at(file, config.place(key), message).help(help);
         }
     }
+}
+
+/// Returns true if corosync-qdevice accepts the configuration of the quorum device.
+#[must_use]
+pub fn device_starts(config: &Config) -> bool {
+    first_error(config).is_none() && ffsplit_error(config).is_none()
 }
 
 /// Returns the first error with which corosync-qdevice 3.0.3 exits: key, message and suggested fix.

@@ -16,6 +16,9 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
+const ALGORITHM: &str = "quorum.device.net.algorithm";
+const VOTES: &str = "quorum.device.votes";
+
 fn check(cluster: &Cluster, found: &mut Findings) {
     for (file, config) in cluster.configs() {
         let Some(device) = config.quorum_options().device else {
@@ -24,53 +27,54 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         if !config.uses_votequorum() || config.cmap.text("quorum.device.model") != Some("net") {
             continue;
         }
-        let place = config.place("quorum.device.votes");
-        match (
-            config.cmap.text("quorum.device.net.algorithm"),
-            device.votes,
-        ) {
-            (None | Some("ffsplit"), Some(1)) => check_single_votes(file, config, found),
-            (None | Some("ffsplit"), votes) => {
-                let has = votes.map_or_else(
-                    || "none is written".into(),
-                    |votes| format!("it has {votes}"),
-                );
-                let message = format!(
-                    "with `algorithm: ffsplit` the quorum device needs exactly 1 vote and {has}: corosync-qdevice does not start"
-                );
-                found
-                    .at(file, place, message)
-                    .help("write `votes: 1` in section `device`");
-            }
-            (Some("lms"), Some(votes)) if u64::from(votes) + 1 != config.votes() => {
-                let needed = config.votes().saturating_sub(1);
-                let effect = if u64::from(votes) < needed {
-                    "the last node loses quorum although it has the device"
-                } else {
-                    "without the device, all nodes together may lose quorum"
-                };
-                let message = format!(
-                    "with `algorithm: lms` the quorum device needs {needed} votes and has {votes}: {effect}"
-                );
-                found.at(file, place, message).help(format!(
-                    "remove `votes` from section `device`: the default is {needed}"
-                ));
-            }
-            _ => {}
+        if let Some((key, message, help)) = ffsplit_error(config) {
+            let message =
+                format!("with `algorithm: ffsplit` {message}: corosync-qdevice does not start");
+            found.at(file, config.place(&key), message).help(help);
+        }
+        let needed = config.votes().saturating_sub(1);
+        if config.cmap.text(ALGORITHM) == Some("lms")
+            && let Some(votes) = device.votes.filter(|votes| u64::from(*votes) != needed)
+        {
+            let effect = if u64::from(votes) < needed {
+                "the last node loses quorum although it has the device"
+            } else {
+                "without the device, all nodes together may lose quorum"
+            };
+            let message = format!(
+                "with `algorithm: lms` the quorum device needs {needed} votes and has {votes}: {effect}"
+            );
+            found.at(file, config.place(VOTES), message).help(format!(
+                "remove `votes` from section `device`: the default is {needed}"
+            ));
         }
     }
 }
 
-/// ffsplit requires nodes with exactly one vote.
-fn check_single_votes(file: usize, config: &Config, found: &mut Findings) {
-    if let Some(node) = config.nodes.iter().find(|node| node.votes != 1) {
-        let message = format!(
-            "with `algorithm: ffsplit` every node needs exactly 1 vote and {} has {}: corosync-qdevice does not start",
-            node.label(),
-            node.votes
-        );
-        found
-            .at(file, config.place(&node.path("quorum_votes")), message)
-            .help("remove `quorum_votes` from every node");
+/// Checks that the device and every node have one vote if ffsplit is used. Returns the key, message and suggested fix.
+pub(super) fn ffsplit_error(config: &Config) -> Option<(String, String, &'static str)> {
+    if config
+        .cmap
+        .text(ALGORITHM)
+        .is_some_and(|name| name != "ffsplit")
+    {
+        return None;
     }
+    let has = match config.quorum_options().device?.votes {
+        None => "none is written".into(),
+        Some(1) => {
+            let node = config.nodes.iter().find(|node| node.votes != 1)?;
+            let (name, votes) = (node.label(), node.votes);
+            let message = format!("every node needs exactly 1 vote and {name} has {votes}");
+            let help = "remove `quorum_votes` from every node";
+            return Some((node.path("quorum_votes"), message, help));
+        }
+        Some(votes) => format!("it has {votes}"),
+    };
+    let message = format!("the quorum device needs exactly 1 vote and {has}");
+    Some((
+        VOTES.into(),
+        message,
+        "write `votes: 1` in section `device`",
+    ))
 }

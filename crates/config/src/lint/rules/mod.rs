@@ -59,6 +59,8 @@ mod udpu;
 mod unencrypted;
 mod unresolved_address;
 
+pub use device_refused::device_starts;
+
 use super::cluster::Cluster;
 use super::compare;
 use super::fix::{self, Edit};
