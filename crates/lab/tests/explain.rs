@@ -68,7 +68,7 @@ fn files_that_split_by_themselves_get_tested_remedies() {
     assert!(words.contains("The files alone cause it"), "{output}");
     assert!(words.contains("address-differs: copy one file"), "{output}");
     assert!(
-        words.contains("primary.conf on every node, tried: all 3: all 3; quorate"),
+        words.contains("primary.conf on every node, tried: one ring of all 3; quorate"),
         "{output}"
     );
     assert!(!output.contains("Faults that cause it"), "{output}");
@@ -282,4 +282,48 @@ fn page_opens_with_what_logs_show() {
         assert!(html.contains("n1.log:"), "{files:?}");
         assert!(!html.contains("2:{2,3}"), "notation needs words");
     }
+}
+
+/// Returns the first line of the short answer.
+fn cause(args: &[&str]) -> String {
+    let output = explain(&[&["--seeds", "1"], args].concat());
+    let text = String::from_utf8_lossy(&output.stdout);
+    text.lines().next().unwrap_or_default().to_owned()
+}
+
+#[test]
+fn a_capture_is_recognised_among_the_files() {
+    let capture = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/evidence/cut.pcap");
+    let expected = cause(&["--capture", capture]);
+    assert!(expected.starts_with("Cause"), "{expected}");
+    assert_eq!(cause(&[capture]), expected);
+}
+
+#[test]
+fn without_a_symptom_harmful_settings_come_before_guesses() {
+    let file = "lint/last-man-standing/fault.conf";
+    assert!(cause(&[file]).contains("`last_man_standing`"));
+    assert!(!cause(&["--symptom", "apart", file]).contains("`last_man_standing`"));
+}
+
+#[test]
+fn the_page_of_logs_lists_the_facts_of_all_hosts_in_order() {
+    let logs = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/logs/link-both");
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let path = dir.path().join("page.html");
+    explain(&[
+        logs,
+        "--seeds",
+        "1",
+        "--html",
+        path.to_str().expect("UTF-8"),
+    ]);
+    let page = fs::read_to_string(path).expect("a page");
+    let (_, rest) = page.split_once("What happened").expect("the heading");
+    let (table, _) = rest.split_once("</table>").expect("a table");
+    let cells = table.split("<tr><td>").skip(1);
+    let times: Vec<_> = cells.filter_map(|row| row.split('<').next()).collect();
+    let times: Vec<_> = times.into_iter().filter(|it| !it.is_empty()).collect();
+    assert!(times.len() > 10 && times.is_sorted(), "{times:?}");
+    assert!(!table.contains("all listed links are connected"), "{table}");
 }

@@ -39,7 +39,7 @@ Examples:
   ringwright explain --capture split.pcap corosync.conf
   ringwright explain --capture split.pcap --key /etc/corosync/authkey")]
 pub(crate) struct Explain {
-    /// Logs, outputs, directories, archives, corosync.conf; `-` for standard input
+    /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input
     #[arg(value_name = "FILE", required_unless_present_any = ["capture", "journal"])]
     files: Vec<PathBuf>,
     /// The observed symptom
@@ -62,7 +62,7 @@ pub(crate) struct Explain {
     #[arg(long, value_name = "FILE", conflicts_with = "journal")]
     capture: Option<PathBuf>,
     /// Key of the captured ring, if it is encrypted [default: `authkey` beside corosync.conf]
-    #[arg(long, value_name = "FILE", requires = "capture")]
+    #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// A node's journal of the split
     #[arg(long, value_name = "FILE")]
@@ -77,7 +77,7 @@ pub(crate) struct Explain {
 
 impl Explain {
     pub(crate) fn run(self) -> Outcome {
-        explain::run(&ExplainArgs {
+        explain::run(ExplainArgs {
             files: self.files,
             symptom: self.symptom,
             steady: self.steady,

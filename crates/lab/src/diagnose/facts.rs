@@ -10,6 +10,7 @@ use super::case::{Case, Outage, losses};
 use super::event::LogEvent;
 use super::host::Host;
 use super::input::{Entry, Place};
+use super::time::Moment;
 use super::tools::{Links, Quorum, Resources};
 
 const WIDTH: usize = 80;
@@ -23,6 +24,9 @@ pub(crate) struct Fact {
     pub(crate) text: String,
     /// Such as `n1.log:12`.
     pub(crate) place: String,
+    /// The time in a log.
+    #[serde(skip)]
+    at: Option<Moment>,
 }
 
 /// The facts in logs and in the output of tools.
@@ -39,21 +43,38 @@ impl Facts {
         let fact = |(place, text): (Place, String)| Fact {
             text,
             place: case.cite(place),
+            at: None,
         };
         let seen = case.hosts.iter().flat_map(|host| {
             let name = case.host_name(host);
             let all = of_log(case, host).into_iter().chain(of_tools(case, host));
-            all.map(move |(place, text)| (place, format!("{name}: {text}")))
+            all.map(move |(place, text)| Fact {
+                at: host
+                    .log
+                    .iter()
+                    .find(|it| it.place == place)
+                    .and_then(|it| it.at),
+                ..fact((place, format!("{name}: {text}")))
+            })
         });
         let ruled_out = case.outage.iter().flat_map(|it| ruled_out(case, it));
         Self {
-            seen: seen.map(fact).collect(),
+            seen: seen.collect(),
             ruled_out: ruled_out.map(fact).collect(),
         }
     }
 
+    /// Returns the facts with their times, those of all logs in order. Facts without a time come last.
+    pub(crate) fn timeline(&self) -> Vec<(String, &Fact)> {
+        let mut all: Vec<&Fact> = self.seen.iter().collect();
+        let seconds = |fact: &Fact| fact.at.map_or(f64::MAX, |at| at.0);
+        all.sort_by(|one, other| seconds(one).total_cmp(&seconds(other)));
+        let time = |fact: &Fact| fact.at.map_or_else(String::new, |at| at.to_string());
+        all.into_iter().map(|fact| (time(fact), fact)).collect()
+    }
+
     /// Returns the lists that aren't empty, with their headings.
-    pub(crate) fn lists(&self) -> impl Iterator<Item = (&'static str, &[Fact])> {
+    fn lists(&self) -> impl Iterator<Item = (&'static str, &[Fact])> {
         let all = [("Facts", &self.seen[..]), ("Ruled out", &self.ruled_out)];
         all.into_iter().filter(|(_, facts)| !facts.is_empty())
     }
@@ -61,7 +82,7 @@ impl Facts {
     pub(crate) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         for (heading, facts) in self.lists() {
             writeln!(out, "\n{heading}:")?;
-            for Fact { text, place } in facts {
+            for Fact { text, place, .. } in facts {
                 let text = wrapped(&format!("{text} ({place})"), width(WIDTH).saturating_sub(2));
                 writeln!(out, "- {}", text.replace('\n', "\n  "))?;
             }
@@ -168,11 +189,14 @@ fn of_tools(case: &Case, host: &Host) -> Vec<(Place, String)> {
             .last()
             .map(|(place, it)| (*place, quorum(case, it))),
     );
-    facts.extend(
-        host.links
-            .last()
-            .map(|(place, it)| (*place, links(case, it))),
-    );
+    let last_links = match &host.links[..] {
+        // `cfgtool -n` omits the unreachable nodes that `-s` has just listed.
+        [.., whole, last] if last.1.omits && !whole.1.omits && whole.0.file == last.0.file => {
+            Some(whole)
+        }
+        all => all.last(),
+    };
+    facts.extend(last_links.map(|(place, it)| (*place, links(case, it))));
     facts.extend(
         host.resources
             .last()

@@ -78,6 +78,8 @@ pub(crate) struct Input {
     pub(super) pieces: Vec<Piece>,
     /// The width at which the lines of a log were cut off.
     pub(crate) cut: Option<usize>,
+    /// Packet captures, which aren't read here.
+    pub(crate) captures: Vec<PathBuf>,
 }
 
 /// A corosync.conf: a file, or its content from an archive or standard input.
@@ -129,6 +131,8 @@ impl Input {
             let mut inside: Vec<PathBuf> = std::fs::read_dir(path)?
                 .map(|entry| Ok(entry?.path()))
                 .collect::<io::Result<_>>()?;
+            // Notes may quote messages that no host has written.
+            inside.retain(|path| path.extension().is_none_or(|ending| ending != "md"));
             inside.sort();
             let mut configurations = Vec::new();
             for path in inside {
@@ -144,6 +148,10 @@ impl Input {
         }
         let mut bytes = Vec::new();
         File::open(path)?.take(FILE_MAX).read_to_end(&mut bytes)?;
+        if is_capture(&bytes) {
+            self.captures.push(path.to_owned());
+            return Ok(Vec::new());
+        }
         if let Some(inside) = unpacked(&bytes)? {
             bytes = inside;
             if is_archive(&bytes) {
@@ -228,6 +236,15 @@ fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
     if let Some(start) = entries.iter().rposition(is_it) {
         entries.remove(start);
     }
+}
+
+/// Recognises pcap in both byte orders and resolutions, and pcapng.
+fn is_capture(bytes: &[u8]) -> bool {
+    const MAGICS: [u32; 3] = [0xa1b2_c3d4, 0xa1b2_3c4d, 0x0a0d_0d0a];
+    let mut starts = MAGICS
+        .iter()
+        .flat_map(|it| [it.to_le_bytes(), it.to_be_bytes()]);
+    starts.any(|start| bytes.starts_with(&start))
 }
 
 fn is_archive(bytes: &[u8]) -> bool {

@@ -175,7 +175,7 @@ pub(super) struct Links {
     /// True if the output includes the node itself; otherwise it may be truncated.
     names_self: bool,
     /// `-n` omits nodes that no link reaches.
-    omits: bool,
+    pub(super) omits: bool,
     /// The link and the node of the next lines.
     link: u8,
     peer: Option<u32>,

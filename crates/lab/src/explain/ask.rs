@@ -6,7 +6,7 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use ringwright_command::{CONFIG_REFUSED, Failure, cluster, diagnostic, source};
 use ringwright_config::Diagnostic;
-use ringwright_config::lint::{Cluster, Rule, lint};
+use ringwright_config::lint::{Cluster, Finding, Rule, lint};
 use ringwright_sims::Implementation;
 use ringwright_sims::Setup;
 use ringwright_sims::explain::{self, Cause, File, Question, Symptom};
@@ -102,7 +102,8 @@ pub(super) fn rank(
     evidence: Option<&Evidence>,
 ) -> Result<Ranked, Failure> {
     let (question, nodes) = question(args, files, implementation, evidence)?;
-    let errors = short::of_files(files, &findings(cluster, implementation));
+    let mut errors = short::of_files(files, &findings(cluster, implementation));
+    errors.extend(warnings(&question, files, cluster));
     let certain = errors.first().filter(|_| short::is_about_quorum(&question));
     if let Some(first) = certain {
         let mut out = anstream::stdout().lock();
@@ -144,6 +145,7 @@ pub(super) fn ask(
         Vec::new()
     };
     Ok(Explanation {
+        warnings: warnings(&question, files, cluster),
         question,
         nodes,
         answer,
@@ -167,16 +169,27 @@ pub(super) fn differences(files: &[File], cluster: &Cluster) -> Vec<Answer> {
 /// Returns the rules of `check` with findings in the files, for one implementation.
 fn findings(cluster: &Cluster, implementation: Implementation) -> Vec<&'static Rule> {
     let mut findings: Vec<&'static Rule> = Vec::new();
-    let cluster = match implementation.version() {
-        Some(version) => cluster.clone().for_version(version),
-        None => cluster.clone(),
-    };
-    for finding in lint(&cluster) {
+    for finding in lint_as(cluster, implementation) {
         if findings.iter().all(|rule| rule.name != finding.rule.name) {
             findings.push(finding.rule);
         }
     }
     findings
+}
+
+/// Returns the warnings that may explain a split or a stop. With a symptom, the simulations know better.
+fn warnings(question: &Question, files: &[File], cluster: &Cluster) -> Vec<Answer> {
+    match question.symptom {
+        None => short::of_warnings(files, &lint_as(cluster, question.implementation)),
+        Some(_) => Vec::new(),
+    }
+}
+
+fn lint_as(cluster: &Cluster, implementation: Implementation) -> Vec<Finding> {
+    match implementation.version() {
+        Some(version) => lint(&cluster.clone().for_version(version)),
+        None => lint(cluster),
+    }
 }
 
 /// A cluster with more nodes than this takes many seconds to simulate.

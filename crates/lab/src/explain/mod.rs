@@ -25,7 +25,7 @@ use ringwright_sims::timeline::{Outcome as Views, View};
 use ringwright_sims::{Implementation, UnknownImplementation};
 
 use crate::answer::{self, Answer};
-use crate::diagnose::Facts;
+use crate::diagnose::{Facts, Input};
 use crate::evidence::{self, Evidence};
 use crate::html;
 use crate::{decode, diagnose};
@@ -83,6 +83,8 @@ pub(super) struct Explanation {
     repairs: Vec<Repair>,
     /// Rules of `check` with findings in the files.
     findings: Vec<&'static Rule>,
+    /// Warnings that may explain a split or a stop.
+    warnings: Vec<Answer>,
     /// The files as specified.
     files: Vec<File>,
 }
@@ -93,24 +95,39 @@ impl Explanation {
         let ranked = self.answer.ranked.iter();
         let able = ranked.map(|ranked| (ranked.fault, &ranked.account));
         let causes = short::of_ranking(&self.question, &self.nodes, able);
-        short::ordered(
-            &self.question,
-            causes,
-            short::of_files(&self.files, &self.findings),
-        )
+        let mut errors = short::of_files(&self.files, &self.findings);
+        errors.extend_from_slice(&self.warnings);
+        short::ordered(&self.question, causes, errors)
     }
 }
 
 /// Computes and shows the answer.
-pub(crate) fn run(args: &ExplainArgs) -> Outcome {
+pub(crate) fn run(mut args: ExplainArgs) -> Outcome {
     let (input, files) = diagnose::read(&args.files)?;
+    for capture in &input.captures {
+        if args.has_recording() {
+            anstream::eprintln!("{}: skipped: only one capture is read", capture.display());
+        } else {
+            args.capture = Some(capture.clone());
+        }
+    }
+    explain(&args, input, &files)
+}
+
+fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_command::File]) -> Outcome {
     if input.is_empty() && files.is_empty() && !args.has_recording() {
         return Err(unusable("these files contain nothing about a cluster"));
     }
-    let (files, cluster) = ask::files(&files)?;
+    let (files, cluster) = ask::files(files)?;
     html::try_open(&args.html)?;
-    let evidence = args.evidence(&cluster)?;
     let has_logs = !input.is_empty();
+    let evidence = match args.evidence(&cluster) {
+        Err(why) if has_logs && !input.captures.is_empty() => {
+            anstream::eprintln!("skipped: {why}");
+            None
+        }
+        evidence => evidence?,
+    };
     if files.is_empty() && args.symptom.is_some() {
         return Err(unusable(
             "--symptom needs a simulation: add a corosync.conf",

@@ -91,6 +91,9 @@ impl Nodes {
         let alike = grouped.len() == 1;
         let lines = grouped.into_iter().map(|(who, what)| {
             let who = if alike { self.list(&all) } else { who };
+            if alike && what.starts_with(&format!("{who};")) {
+                return format!("one ring of {what}");
+            }
             format!("{who}: {what}")
         });
         lines.collect()

@@ -29,12 +29,7 @@ pub(super) fn write(
     if observed.is_empty() && explained.is_empty() {
         page.text(NO_FAULT);
     }
-    for (heading, facts) in facts.lists() {
-        let rows = facts
-            .iter()
-            .map(|fact| vec![fact.text.clone(), fact.place.clone()]);
-        page.table(&[heading, "Line"], &rows.collect::<Vec<_>>());
-    }
+    list_facts(&mut page, facts);
     if !observed.is_empty() && !explained.is_empty() {
         page.heading("What else could happen with this corosync.conf");
         page.text("The rest of this page comes from simulations.");
@@ -43,6 +38,20 @@ pub(super) fn write(
         answer(&mut page, one);
     }
     page.write(path)
+}
+
+fn list_facts(page: &mut Page, facts: &Facts) {
+    if !facts.seen.is_empty() {
+        let rows = facts.timeline().into_iter();
+        let rows = rows.map(|(time, fact)| vec![time, fact.text.clone(), fact.place.clone()]);
+        page.heading("What happened");
+        page.table(&["Time", "Fact", "Line"], &rows.collect::<Vec<_>>());
+    }
+    if !facts.ruled_out.is_empty() {
+        let rows = facts.ruled_out.iter();
+        let rows = rows.map(|fact| vec![fact.text.clone(), fact.place.clone()]);
+        page.table(&["Ruled out", "Line"], &rows.collect::<Vec<_>>());
+    }
 }
 
 fn answer(page: &mut Page, explained: &Explanation) {
@@ -93,8 +102,12 @@ fn first(page: &mut Page, explained: &Explanation) {
 fn causes_in_short(page: &mut Page, answers: &[Answer]) {
     let Some(first) = answers.first() else { return };
     page.heading(&first.cause);
+    let check = match first.check.split_once("  # ") {
+        Some((command, comment)) => format!("`{command}` {comment}"),
+        None => format!("`{}`", first.check),
+    };
     let rows = [
-        ("Check", first.check.as_str()),
+        ("Check", check.as_str()),
         ("Do", &first.remedy),
         ("Sure", first.confidence.text()),
         ("Why", &first.why),

@@ -1,12 +1,17 @@
 //! The answer in five lines, for each cause that simulations or evidence support.
 
+use std::collections::BTreeSet;
+
 use ringwright_config::Severity;
-use ringwright_config::lint::Rule;
+use ringwright_config::lint::{Finding, Rule};
 use ringwright_sims::explain::{Account, Cause, Fault, File, Question, Symptom};
 
 use super::nodes::Nodes;
 use crate::answer::{Answer, Confidence};
 use crate::evidence::Evidence;
+
+/// Stands for a node whose name is unknown.
+const UNKNOWN: &str = "one node";
 
 /// The remedy for a cause, on a terminal of 80 columns.
 struct Advice {
@@ -78,16 +83,21 @@ fn advice(cause: Cause) -> Advice {
 
 fn answer(
     cause: Cause,
-    node: &str,
+    node: Option<&str>,
     (confidence, why): (Confidence, String),
     more: String,
 ) -> Answer {
     let advice = advice(cause);
-    let named = |text: &str| text.replace("{}", node);
+    let named = |text: &str| text.replace("{}", node.unwrap_or(UNKNOWN));
+    let cause = named(advice.cause);
     Answer {
         confidence,
-        cause: capital(&named(advice.cause)),
-        check: named(advice.check),
+        cause: if node.is_some() {
+            cause
+        } else {
+            capital(&cause)
+        },
+        check: advice.check.replace("{}", node.unwrap_or("NODE")),
         remedy: named(advice.remedy),
         why,
         more,
@@ -101,10 +111,8 @@ pub(super) fn of_ranking<'a>(
     able: impl Iterator<Item = (&'static Fault, &'a Account)>,
 ) -> Vec<Answer> {
     let victim = question.symptom.and_then(Symptom::node);
-    let node = victim.map_or_else(
-        || "one node".to_owned(),
-        |node| nodes.name(node).into_owned(),
-    );
+    let node = victim.map(|node| nodes.name(node));
+    let node = node.as_deref();
     let mut best: Vec<(&'static Fault, &Account)> = Vec::new();
     for one in able {
         if best.iter().all(|(fault, _)| fault.cause != one.0.cause) {
@@ -118,8 +126,8 @@ pub(super) fn of_ranking<'a>(
             "{seen} of {} simulated schedules with this fault show it.",
             counts.runs
         );
-        let more = format!("{}.", fault.describe(&node));
-        answer(fault.cause, &node, (Confidence::Possible, why), more)
+        let more = format!("{}.", fault.describe(node.unwrap_or(UNKNOWN)));
+        answer(fault.cause, node, (Confidence::Possible, why), more)
     });
     answers.collect()
 }
@@ -136,8 +144,12 @@ pub(super) fn of_evidence(evidence: &Evidence) -> Vec<Answer> {
         let cause = Cause::ALL
             .into_iter()
             .find(|cause| cause.letter() == letter)?;
-        let node = node.unwrap_or_else(|| "a node".to_owned());
-        Some(answer(cause, &node, (confidence, reason), String::new()))
+        Some(answer(
+            cause,
+            node.as_deref(),
+            (confidence, reason),
+            String::new(),
+        ))
     });
     answers.collect()
 }
@@ -175,14 +187,13 @@ pub(super) fn of_differences(files: &[File], findings: &[&'static Rule]) -> Vec<
 
 /// Returns the errors in the files.
 pub(super) fn of_files(files: &[File], findings: &[&'static Rule]) -> Vec<Answer> {
-    let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
     let errors = findings
         .iter()
         .filter(|rule| rule.severity == Severity::Error);
     let answers = errors.map(|rule| Answer {
         confidence: Confidence::Certain,
         cause: sentence(rule.summary),
-        check: format!("ringwright check {}", names.join(" ")),
+        check: check_command(files),
         remedy: sentence(rule.remedy),
         why: "The file shows it.".to_owned(),
         more: rule.explanation.to_owned(),
@@ -190,11 +201,55 @@ pub(super) fn of_files(files: &[File], findings: &[&'static Rule]) -> Vec<Answer
     answers.collect()
 }
 
+/// Warnings of `check` about settings that split or stop a cluster.
+const HARMFUL: [&str; 11] = [
+    "address-read",
+    "consensus-short",
+    "even-votes",
+    "expected-votes",
+    "heavy-node",
+    "last-man-standing",
+    "links-one-network",
+    "quorum-differs",
+    "ringnumber",
+    "tie-breaker-node",
+    "two-node-start",
+];
+
+/// Returns the warnings in the files that may explain a split or a stop, each once.
+pub(super) fn of_warnings(files: &[File], findings: &[Finding]) -> Vec<Answer> {
+    // Most old files have a single `ringnumber`, which does no harm.
+    let is_harmless = |it: &Finding| it.rule.name == "ringnumber" && it.places.len() == 1;
+    let harmful = findings
+        .iter()
+        .filter(|it| HARMFUL.contains(&it.rule.name) && !is_harmless(it));
+    let mut seen = BTreeSet::new();
+    let answers = harmful
+        .filter(|it| seen.insert(it.rule.name))
+        .map(|it| Answer {
+            confidence: Confidence::Possible,
+            cause: sentence(&it.message),
+            check: check_command(files),
+            remedy: sentence(it.help.as_deref().unwrap_or(it.rule.remedy)),
+            why: "The file shows it; logs would show whether it matters.".to_owned(),
+            more: it.rule.explanation.to_owned(),
+        });
+    answers.collect()
+}
+
+fn check_command(files: &[File]) -> String {
+    let names: Vec<&str> = files.iter().map(|file| file.name.as_str()).collect();
+    format!("ringwright check {}", names.join(" "))
+}
+
 fn sentence(text: &str) -> String {
     capital(text) + "."
 }
 
 fn capital(text: &str) -> String {
+    if text.starts_with("corosync") {
+        return text.to_owned();
+    }
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters).collect()

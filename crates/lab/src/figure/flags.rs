@@ -43,8 +43,10 @@ fn add(verbs: &mut Vec<String>, verb: &str) {
         if let (Some((from, to)), Some((other, back))) =
             (before.split_once(" > "), rest.split_once(" > "))
         {
-            let is_way_back = name != "link" && from == back && to == other;
-            return is_way_back.then(|| format!("{name} {from} <> {to}"));
+            // `link` has the state of the path after its nodes.
+            let (to, state) = to.split_at(to.find(' ').unwrap_or(to.len()));
+            let is_way_back = to == other && back.strip_suffix(state) == Some(from);
+            return is_way_back.then(|| format!("{name} {from} <> {to}{state}"));
         }
         let are_nodes = |text: &str| text.chars().all(|c| c.is_ascii_digit() || c == ',');
         (are_nodes(before) && are_nodes(rest)).then(|| format!("{last},{rest}"))
@@ -131,6 +133,10 @@ mod tests {
         assert_eq!(
             joined(&["down 1", "flush 1", "heal"]),
             "down 1; flush 1; heal"
+        );
+        assert_eq!(
+            joined(&["link 1 > 2 cut", "link 2 > 1 cut"]),
+            "link 1 <> 2 cut"
         );
         assert_eq!(joined(&["key 1 2", "key 2 2"]), "key 1 2; key 2 2");
     }

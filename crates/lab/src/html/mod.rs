@@ -56,11 +56,13 @@ impl Page {
 
     /// Adds preformatted text, such as commands, files or diffs.
     pub(crate) fn code(&mut self, text: &str) -> &mut Self {
-        self.put("pre", " tabindex=\"0\"", text)
+        let text = escape::text(text);
+        let _ = writeln!(self.body, "<pre tabindex=\"0\">{text}</pre>");
+        self
     }
 
     fn put(&mut self, element: &str, attributes: &str, text: &str) -> &mut Self {
-        let text = escape::text(text);
+        let text = prose(text);
         let _ = writeln!(self.body, "<{element}{attributes}>{text}</{element}>");
         self
     }
@@ -154,6 +156,10 @@ impl Page {
             ("{{title}}", escape::text(&self.title)),
             ("{{style}}", css),
             ("{{patterns}}", figure::PATTERNS.to_owned()),
+            (
+                "{{help}}",
+                if self.timelines > 0 { "" } else { " hidden" }.to_owned(),
+            ),
             ("{{script}}", SCRIPT.to_owned()),
         ];
         // Insert the body last, so that placeholders in it are not replaced.
@@ -227,6 +233,22 @@ fn words(text: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
+/// Escapes a text, and marks what is between backticks as code.
+fn prose(text: &str) -> String {
+    let text = escape::text(text);
+    if !text.matches('`').count().is_multiple_of(2) {
+        return text;
+    }
+    let parts = text
+        .split('`')
+        .enumerate()
+        .map(|(index, part)| match index % 2 {
+            0 => part.to_owned(),
+            _ => format!("<code>{part}</code>"),
+        });
+    parts.collect()
+}
+
 fn details(summary: &str, open: bool, inside: &str) -> String {
     let open = if open { " open" } else { "" };
     format!("<details{open}><summary>{summary}</summary>\n{inside}</details>\n")
@@ -243,7 +265,7 @@ fn table(head: &[&str], rows: &[Vec<String>]) -> String {
         for cell in row {
             let is_number = cell.parse::<u64>().is_ok();
             let class = if is_number { " class=\"number\"" } else { "" };
-            let _ = write!(html, "<td{class}>{}</td>", escape::text(cell));
+            let _ = write!(html, "<td{class}>{}</td>", prose(cell));
         }
         html.push_str("</tr>\n");
     }

@@ -162,6 +162,7 @@ impl Report {
         page.text(&format!("{}.", self.conditions()));
         page.timeline("", "", &self.run.timeline);
         page.heading("Expected");
+        page.text(&format!("{} `|` separates alternatives.", story::NOTATION));
         let verdicts = self.verdicts();
         for (_, line) in verdicts.iter().filter(|(is_met, _)| !is_met) {
             page.warning(&format!("not as expected: {line}"));

@@ -152,6 +152,7 @@ impl Part {
                 counted(runs, "run")
             )?;
         }
+        writeln!(out, "{}", story::NOTATION)?;
         let Summary { runs, failures, .. } = &self.summary;
         let runs = counted(*runs, "run");
         if failures.is_empty() {
@@ -208,7 +209,8 @@ impl Part {
                 is_bad: is_bad(outcome),
             })
             .collect();
-        page.shares(self.summary.runs, &shares);
+        page.shares(self.summary.runs, &shares)
+            .text(story::NOTATION);
         for (what, tally) in &self.summary.failures {
             page.warning(&format!(
                 "{} of {}: {what}",

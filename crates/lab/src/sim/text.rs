@@ -56,7 +56,7 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     };
     let name = width(&|end| end.name.clone(), 4);
     let runs = width(&|end| end.software.clone(), 4);
-    let view = width(&|end| end.view.to_string(), 14);
+    let view = width(&|end| story::view(&end.view), 14);
     let state = width(&|end| end.state.clone(), 6);
     let title = format!(
         "{:>4}  {:<name$}  {:<runs$}  {:<view$}  {:<state$}  {:<7}  Floating address",
@@ -69,7 +69,7 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
             View::Members(_, true) => GOOD,
             _ => PLAIN,
         };
-        let shown = end.view.to_string();
+        let shown = story::view(&end.view);
         let floating = if end.floating { "holds it" } else { "" };
         let line = format!(
             "{:>4}  {:<name$}  {:<runs$}  {style}{shown:<view$}{style:#}  {:<state$}  {:<7}  {floating}",
@@ -77,7 +77,8 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
         );
         writeln!(out, "{}", line.trim_end())?;
     }
-    writeln!(out, "\nAt the end  {BOLD}{}{BOLD:#}", timeline.outcome())
+    writeln!(out, "\nAt the end  {BOLD}{}{BOLD:#}", timeline.outcome())?;
+    writeln!(out, "{DIM}{}{DIM:#}", story::NOTATION)
 }
 
 /// Prints the losses by cause.

@@ -9,4 +9,6 @@ mod words;
 pub(crate) use events::{Kind, StoryEvent, events, is_process_action};
 pub(crate) use stretch::{alarms, holders, joined, list, name, nodes, seconds, verdicts};
 pub(crate) use summary::{Ends, ends, lost};
-pub(crate) use words::{STATES, implementation, ranges, set, shows, software, state, view};
+pub(crate) use words::{
+    NOTATION, STATES, implementation, ranges, set, shows, software, state, view,
+};

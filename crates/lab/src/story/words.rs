@@ -17,6 +17,10 @@ pub(crate) const STATES: &[(&str, &str)] = &[
     ("dead", "dead: aborted, exited or killed"),
 ];
 
+/// Explains the short form of views, wherever it is used.
+pub(crate) const NOTATION: &str =
+    "2:{2,3}Q: node 2 shows the members 2 and 3 with quorum; `-` is without.";
+
 /// Returns a short name for a state.
 pub(crate) fn state(state: &State) -> String {
     let word = match state {
