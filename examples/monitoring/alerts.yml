@@ -12,11 +12,11 @@ groups:
       - alert: LinkDown
         expr: ringwright_link_up == 0
         for: 30s
-        annotations: {summary: "Link {{ $labels.number }} from {{ $labels.instance }} to {{ $labels.node }} is down: no redundancy left"}
+        annotations: {summary: "Link {{ $labels.number }} from {{ $labels.instance }} to {{ $labels.node }} is down: `ringwright links` there"}
       - alert: ResourceStopped
         expr: ha_cluster_pacemaker_resources{status="stopped"} == 1
         for: 30s
         annotations: {summary: "{{ $labels.resource }} runs nowhere: `ringwright status` says why"}
       - alert: RingUnstable
-        expr: increase(ringwright_ring_operational_entered[5m]) > 5
+        expr: increase(ringwright_ring_operational_entered_total[5m]) > 5
         annotations: {summary: "The ring broke more than five times in five minutes: `journalctl -u ringwright | ringwright explain -`"}

@@ -8,7 +8,8 @@ tests:
       - {series: 'ha_cluster_corosync_quorate{instance="b"}', values: "1x3 0x20"}
       - {series: 'ringwright_link_up{instance="b", node="a", number="1"}', values: "1x3 0x20"}
       - {series: 'ha_cluster_pacemaker_resources{resource="ClusterIP", status="stopped"}', values: "_x3 1x20"}
-      - {series: 'ringwright_ring_operational_entered{instance="b"}', values: "1+0x3 1+1x20"}
+      - {series: 'ha_cluster_pacemaker_resources{resource="off", status="disabled"}', values: "1x23"}
+      - {series: 'ringwright_ring_operational_entered_total{instance="b"}', values: "1+0x3 1+1x20"}
     alert_rule_test:
       - {eval_time: 10s, alertname: NodeDown, exp_alerts: []}
       - eval_time: 60s
@@ -25,7 +26,7 @@ tests:
         alertname: LinkDown
         exp_alerts:
           - exp_labels: {instance: b, node: a, number: "1"}
-            exp_annotations: {summary: "Link 1 from b to a is down: no redundancy left"}
+            exp_annotations: {summary: "Link 1 from b to a is down: `ringwright links` there"}
       - eval_time: 60s
         alertname: ResourceStopped
         exp_alerts:

@@ -3,8 +3,9 @@
 use std::sync::atomic::AtomicU64;
 
 use prometheus_client::encoding::text::encode;
+use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::family::Family;
-use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::registry::Registry;
 use ringwright_control::report::{CmapEntry, Links, Quorum};
 use ringwright_control::resources::{ClusterNode, NodeState, Resources};
@@ -145,17 +146,17 @@ fn ring(registry: &mut Registry, stats: &[CmapEntry]) {
     for key in stats {
         let (Some(name), Ok(value)) = (
             key.path.strip_prefix("stats.srp."),
-            key.value.parse::<f64>(),
+            key.value.parse::<u64>(),
         ) else {
             continue;
         };
         let help = format!("Key {} of `ringwright cmap -m stats`", key.path);
-        gauge(
-            registry,
-            &format!("ringwright_ring_{}", name.replace('.', "_")),
-            &help,
-            [(Vec::new(), value)],
-        );
+        let metric = format!("ringwright_ring_{}", name.replace('.', "_"));
+        if name == "continuous_gather" {
+            registry.register(metric, help, ConstGauge::new(value));
+        } else {
+            registry.register(metric, help, ConstCounter::new(value));
+        }
     }
 }
 
@@ -175,10 +176,12 @@ fn resources(registry: &mut Registry, status: &Resources) {
             .nodes
             .iter()
             .map(|node| (labels(node, "active"), 1.0));
-        let stopped = resource
-            .nodes
-            .is_empty()
-            .then(|| (labels("", "stopped"), 1.0));
+        let idle = if resource.disabled {
+            "disabled"
+        } else {
+            "stopped"
+        };
+        let stopped = resource.nodes.is_empty().then(|| (labels("", idle), 1.0));
         running.chain(stopped).collect::<Vec<_>>()
     });
     gauge(
@@ -222,6 +225,21 @@ fn nodes(registry: &mut Registry, nodes: &[ClusterNode]) {
         "ha_cluster_pacemaker_nodes",
         "Nodes of the cluster, by status",
         all,
+    );
+    let attributes = nodes.iter().flat_map(|node| {
+        node.attributes_without_failures().map(|(name, value)| {
+            let labels = [("node", &node.name), ("name", name), ("value", value)];
+            (
+                labels.map(|(label, text)| (label, text.clone())).into(),
+                1.0,
+            )
+        })
+    });
+    gauge(
+        registry,
+        "ha_cluster_pacemaker_node_attributes",
+        "Transient attributes of a node, such as the results of health checks",
+        attributes,
     );
     let failures = nodes.iter().flat_map(|node| {
         node.attributes.iter().filter_map(|(name, count)| {
@@ -292,7 +310,7 @@ mod tests {
             "ha_cluster_corosync_quorum_votes{type=\"expected_votes\"} 3.0",
             "ha_cluster_corosync_ring_errors{} 1.0",
             "ringwright_link_up{node=\"b\",number=\"1\",address=\"10.0.0.2\"} 0.0",
-            "ringwright_ring_operational_entered{} 4.0",
+            "ringwright_ring_operational_entered_total 4",
         ] {
             assert!(
                 output.lines().any(|found| found == line),

@@ -1,7 +1,8 @@
 //! `ringwright node` and its commands, with three daemons on loopback addresses, without root.
 
 use std::io::{BufRead, BufReader, Lines, Write};
-use std::net::UdpSocket;
+use std::net::{TcpStream, UdpSocket};
+use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, Command, Output, Stdio};
 use std::thread;
@@ -493,6 +494,29 @@ fn a_missing_daemon_is_reported_with_its_socket() {
         );
         assert_eq!(errors.lines().count(), 1, "{errors}");
     }
+}
+
+#[test]
+fn metrics_are_served_while_the_daemon_and_another_client_are_silent() {
+    let directory = tempfile::tempdir().unwrap();
+    let socket = directory.path().join("control.sock");
+    let _frozen = UnixListener::bind(&socket).unwrap();
+    let mut exporter = Command::new(RINGWRIGHT)
+        .args(["metrics", "--listen", "127.0.0.1:0", "--control"])
+        .arg(socket)
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(exporter.stderr.take().unwrap()).lines();
+    let url = lines.next().unwrap().unwrap();
+    let address = url.split('/').nth(2).unwrap();
+    let _idle = TcpStream::connect(address).unwrap();
+    let mut client = TcpStream::connect(address).unwrap();
+    client.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").unwrap();
+    let response = std::io::read_to_string(client).unwrap();
+    exporter.kill().unwrap();
+    exporter.wait().unwrap();
+    assert!(response.contains("\nringwright_up{} 0"), "{response}");
 }
 
 #[test]

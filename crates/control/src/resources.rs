@@ -103,6 +103,16 @@ pub struct ClusterNode {
     pub why: Option<String>,
 }
 
+impl ClusterNode {
+    /// Returns the transient attributes, except those that record failures.
+    pub fn attributes_without_failures(&self) -> impl Iterator<Item = (&String, &String)> {
+        let all = self.attributes.iter();
+        all.filter(|(name, _)| {
+            !name.starts_with("fail-count-") && !name.starts_with("last-failure-")
+        })
+    }
+}
+
 /// The members' view of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -136,6 +146,9 @@ pub struct Resource {
     /// Lost nodes that may still be running it.
     #[serde(default)]
     pub maybe: Vec<String>,
+    /// True if its `target-role` stops it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disabled: bool,
     /// The action that is changing its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changing: Option<Changing>,

@@ -127,6 +127,14 @@ fn parameters_are_checked() {
         ),
         DONE
     );
+    for (limit, expected) in [("2s", DONE), ("0.5", DONE), ("500ms", CONFIGURED)] {
+        let parameters = [("url", &url[..]), ("codes", "404"), ("limit", limit)];
+        assert_eq!(
+            run(directory.path(), "start", &parameters),
+            expected,
+            "{limit}"
+        );
+    }
     for url in ["", "127.0.0.1:6443", "file:///etc/hostname"] {
         assert_eq!(
             run(directory.path(), "validate-all", &[("url", url)]),

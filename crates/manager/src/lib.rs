@@ -440,7 +440,7 @@ impl Manager {
     pub fn cib_to_show(&self) -> Cib {
         let mut cib = self.cib();
         self.shared.recall(&mut cib);
-        placement_input::placement_input(&self.shared, cib, &self.ring_members)
+        placement_input::placement_input(&self.shared, cib, &self.ring_members, &self.unrunnable())
     }
 
     /// Resources that this node holds on a lease, with the end of each lease.

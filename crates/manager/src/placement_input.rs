@@ -16,7 +16,6 @@ use ringwright_placement::{Attrs, Text};
 use super::intent::expires;
 use super::options::{fences, has_leases, parse_bool, unsupported};
 use super::primitive::{agent, base_id, has_device, meta, primitives};
-use super::refusals::unrunnable;
 use super::status::Presence;
 use super::stored_cib::StoredCib;
 use super::{History, NodeStatus, SharedState};
@@ -51,10 +50,14 @@ pub(super) fn drop_pairs(sets: &mut [NvSet], which: impl Fn(&str, &str) -> bool)
 }
 
 /// Returns the CIB as passed to placement. `heard` are the nodes on the ring.
-pub(super) fn placement_input(shared: &SharedState, mut cib: Cib, heard: &[NodeId]) -> Cib {
+pub(super) fn placement_input(
+    shared: &SharedState,
+    mut cib: Cib,
+    heard: &[NodeId],
+    unrunnable: &BTreeMap<String, String>,
+) -> Cib {
     let base = &shared.base;
     set_options(base, &mut cib);
-    let unrunnable = unrunnable(base);
     let blocked = stops_without_fencing(shared);
     let leased = if has_leases(base) && fences(base) {
         leased(base)
@@ -62,7 +65,7 @@ pub(super) fn placement_input(shared: &SharedState, mut cib: Cib, heard: &[NodeI
         BTreeMap::new()
     };
     for resource in &mut cib.resources {
-        leave_unmanaged(resource, &unrunnable);
+        leave_unmanaged(resource, unrunnable);
     }
     drop_pairs(&mut cib.op_defaults, |name, value| {
         name == "on-fail" && value == "fence"

@@ -33,7 +33,8 @@ pub(super) struct Planned {
 pub(super) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
     let shared = situation.shared;
     let whole = shared.cib(situation.quorate, Some(situation.dc));
-    let mut cib = placement_input(shared, whole, situation.heard);
+    let unrunnable = refusals::unrunnable(&shared.base);
+    let mut cib = placement_input(shared, whole, situation.heard, &unrunnable);
     maintenance::resume(shared, &mut cib);
     ban_unfit_members(situation, &mut cib);
     let asked = Options {
@@ -49,7 +50,7 @@ pub(super) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
         situation,
         names: names(situation, &cib),
         cib: &cib,
-        unrunnable: refusals::unrunnable(&shared.base).into_keys().collect(),
+        unrunnable,
         planned: Planned::default(),
         heard: false,
     };
@@ -135,7 +136,7 @@ struct Planner<'a> {
     names: BTreeMap<String, NodeId>,
     cib: &'a Cib,
     /// Resources that can't be run and are left as they are.
-    unrunnable: BTreeSet<String>,
+    unrunnable: BTreeMap<String, String>,
     planned: Planned,
     /// True if the plan already fences an online node.
     heard: bool,
@@ -181,7 +182,7 @@ impl Planner<'_> {
             },
             // A leaving node leaves by itself once it holds nothing.
             "do_shutdown" => Work::Point(step.key.clone()),
-            _ if self.unrunnable.contains(base_id(&resource())) => return Verdict::Skip,
+            _ if self.unrunnable.contains_key(base_id(&resource())) => return Verdict::Skip,
             task => match (&step.agent, &step.instructions) {
                 (Some(agent), Some(order)) => {
                     match agent_work(step, node, &resource(), task, agent, order) {
@@ -346,8 +347,9 @@ fn recheck(situation: &Situation<'_>) -> u64 {
     let failures = shared.nodes.values().flat_map(|node| &node.attributes);
     let expiries = failures.filter_map(|(name, at)| {
         let (resource, _) = name.strip_prefix("last-failure-")?.split_once('#')?;
-        let resource = resource.split(':').next().unwrap_or(resource);
-        let timeout = timeouts.get(resource).filter(|timeout| **timeout > 0)?;
+        let timeout = timeouts
+            .get(base_id(resource))
+            .filter(|timeout| **timeout > 0)?;
         // One second later, so that it has certainly expired.
         Some(at.parse::<u64>().ok()?.saturating_add(timeout + 1))
     });

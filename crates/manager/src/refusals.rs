@@ -33,7 +33,7 @@ pub(super) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
         let why = match agent(cib, primitive) {
             Err(error) => Some(error.to_string()),
             Ok(agent) => cannot_run(&agent, &meta_sets).or_else(|| {
-                let stays = unfenced && !agent.is_device() && needs_fencing(&meta_sets);
+                let stays = unfenced && starts_something(&agent) && needs_fencing(&meta_sets);
                 (stays && !expires(base, primitive, &agent, &meta_sets)).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
@@ -67,6 +67,10 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
         let why = "addresses on several nodes (clones) are not supported";
         (!is_single).then(|| (address.attrs.id().to_string(), why.to_string()))
     }
+}
+
+fn starts_something(agent: &Agent) -> bool {
+    !agent.is_device() && !agent.is_health_check()
 }
 
 fn needs_fencing(meta_sets: &[&[NvSet]]) -> bool {
@@ -147,7 +151,7 @@ pub(super) fn warnings(base: &StoredCib) -> Vec<String> {
         .filter(|(primitive, meta_sets)| {
             let agent = agent(cib, primitive);
             agent.is_ok_and(|agent| {
-                !agent.is_device() && !expires(base, primitive, &agent, meta_sets)
+                starts_something(&agent) && !expires(base, primitive, &agent, meta_sets)
             })
         });
     let stays: Vec<_> = stays.map(|(primitive, _)| primitive.attrs.id()).collect();
@@ -245,6 +249,13 @@ pub(super) mod tests {
         assert!(warnings(&off)[0].ends_with("may run twice: d"));
         let without_leases = base(&[("ringwright-lease", "false")], ADDRESS);
         assert_eq!(refusals(&without_leases).len(), 1);
+    }
+
+    #[test]
+    fn health_checks_need_no_fencing() {
+        let check = "<primitive id=\"api\" class=\"ocf\" provider=\"ringwright\" type=\"http\"/>";
+        assert!(refusals(&base(&[], check)).is_empty());
+        assert!(warnings(&base(&[("stonith-enabled", "false")], check)).is_empty());
     }
 
     #[test]

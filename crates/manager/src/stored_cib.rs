@@ -209,6 +209,12 @@ impl StoredCib {
         self.primitives.get(id)
     }
 
+    /// Returns true if `target-role` stops a primitive, or the group or clone around it.
+    #[must_use]
+    pub fn is_disabled(&self, id: &str) -> bool {
+        self.primitive(id).is_some_and(|it| it.is_stopped)
+    }
+
     /// Returns a primitive's agent; `None` if there is no such primitive, or its agent has no valid name.
     pub(super) fn agent_of(&self, id: &str) -> Option<&Agent> {
         self.primitive(id)?.agent.as_ref()

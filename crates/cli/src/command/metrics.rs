@@ -1,15 +1,25 @@
 //! `ringwright metrics`.
 
+use std::convert::Infallible;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper::{Response, StatusCode};
+use hyper_util::rt::TokioIo;
 use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
-use tiny_http::{Header, Response, Server};
+use tokio::net::TcpListener;
+use tokio::runtime::Builder;
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
 
 use super::Outcome;
 use crate::metrics::{self, Snapshot};
@@ -19,6 +29,12 @@ const FORMAT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8
 
 /// A daemon that doesn't answer within this time hangs. Prometheus must learn that before its scrape times out.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
+
+/// A connection is closed after this time, so that idle clients can't use up the file descriptors.
+const CONNECTION_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum number of scrapes that query the daemon at once.
+const SCRAPES_MAX: usize = 4;
 
 /// Serve this node's metrics to Prometheus, by default on port 9664 of the loopback interface
 ///
@@ -47,24 +63,47 @@ impl Metrics {
             std::io::stdout().write_all(self.text().as_bytes())?;
             return Ok(ExitCode::SUCCESS);
         }
-        let server = Server::http(self.listen)
-            .map_err(|error| Failure::new(format!("{}: {error}", self.listen)))?;
-        anstream::eprintln!("http://{}/metrics", self.listen);
-        for request in server.incoming_requests() {
-            let format =
-                Header::from_bytes("Content-Type", FORMAT).expect("the header is valid ASCII");
-            // The client may have closed the connection.
-            let _ = match request.url().split('?').next() {
-                Some("/metrics") => {
-                    request.respond(Response::from_string(self.text()).with_header(format))
-                }
-                Some("/") => request.respond(Response::from_string("/metrics\n")),
-                _ => request.respond(
-                    Response::from_string("not found; see /metrics\n").with_status_code(404),
-                ),
+        let mut builder = Builder::new_current_thread();
+        let runtime = builder.max_blocking_threads(SCRAPES_MAX).enable_all();
+        match runtime.build()?.block_on(Arc::new(self).serve())? {}
+    }
+
+    async fn serve(self: Arc<Self>) -> Result<Infallible, Failure> {
+        let listener = TcpListener::bind(self.listen).await;
+        let listener =
+            listener.map_err(|error| Failure::new(format!("{}: {error}", self.listen)))?;
+        anstream::eprintln!("http://{}/metrics", listener.local_addr()?);
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                // Probably out of file descriptors: wait for connections to end.
+                sleep(TIME_LIMIT).await;
+                continue;
             };
+            let this = Arc::clone(&self);
+            let service = service_fn(move |request: hyper::Request<_>| {
+                let (this, path) = (Arc::clone(&this), request.uri().path().to_owned());
+                spawn_blocking(move || this.respond(&path))
+            });
+            let mut http = http1::Builder::new();
+            let connection = http
+                .keep_alive(false)
+                .serve_connection(TokioIo::new(stream), service);
+            tokio::spawn(timeout(CONNECTION_MAX, connection));
         }
-        Ok(ExitCode::SUCCESS)
+    }
+
+    fn respond(&self, path: &str) -> Response<String> {
+        if path == "/metrics" {
+            let mut response = Response::new(self.text());
+            let format = HeaderValue::from_static(FORMAT);
+            response.headers_mut().insert(CONTENT_TYPE, format);
+            return response;
+        }
+        let mut response = Response::new("see /metrics\n".to_owned());
+        if path != "/" {
+            *response.status_mut() = StatusCode::NOT_FOUND;
+        }
+        response
     }
 
     /// Queries the daemon. Without an answer, `ringwright_up` is 0 and all other metrics are missing.

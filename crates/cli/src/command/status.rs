@@ -46,7 +46,7 @@ pub(crate) struct Status {
     /// Print one JSON object; with --watch, one per line
     #[arg(long)]
     json: bool,
-    /// Accepted for pcs: everything is always shown
+    /// Also show transient node attributes, such as the results of health checks
     #[arg(long)]
     full: bool,
     /// Update the output whenever something changes, until interrupted
@@ -141,7 +141,7 @@ impl Status {
         let Some((name, resources, cib)) = &cluster else {
             return Ok(ring);
         };
-        let cluster = text::cluster(&text::Cluster {
+        let mut cluster = text::cluster(&text::Cluster {
             name: name.as_deref(),
             version: &node.version,
             snapshot: resources,
@@ -150,6 +150,9 @@ impl Status {
                 .duration_since(UNIX_EPOCH)
                 .map_or(0, |now| now.as_secs()),
         })?;
+        if self.full {
+            text::node_attributes(&mut cluster, &resources.nodes);
+        }
         Ok(format!("{cluster}\n{ring}"))
     }
 

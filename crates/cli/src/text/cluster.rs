@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use ringwright_command::counted;
 use ringwright_control::resources::{Changing, Cib, ClusterNode, Failure, NodeState, Resources};
+use ringwright_node::manager::base_id;
 use ringwright_placement::{Options, ResourceKind, ResourceOverview, Role, overview};
 
 use super::reasons;
@@ -100,6 +101,16 @@ pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure>
     text += &leftover_constraints(&cib);
     current_state(&mut text, snapshot);
     Ok(text)
+}
+
+/// Appends the transient attributes of the nodes.
+pub(crate) fn node_attributes(text: &mut String, nodes: &[ClusterNode]) {
+    let _ = writeln!(text, "\n{TITLE}Node attributes:{TITLE:#}\n");
+    for node in nodes {
+        let pairs = node.attributes_without_failures();
+        let pairs = pairs.map(|(name, value)| format!(" {name}={value}"));
+        let _ = writeln!(text, " {}:{}", node.name, pairs.collect::<String>());
+    }
 }
 
 /// Lists the constraints of `move` and `ban`, which remain until they are cleared.
@@ -203,7 +214,7 @@ pub(crate) fn explained(snapshot: &Resources, cib: &Cib) -> Result<Resources, fa
     let mut reasons = reasons(&parsed(cib)?, snapshot);
     let mut snapshot = snapshot.clone();
     for resource in &mut snapshot.resources {
-        let id = resource.id.split(':').next().unwrap_or_default();
+        let id = base_id(&resource.id);
         resource.why = reasons.remove(id).filter(|_| resource.nodes.is_empty());
     }
     Ok(snapshot)
@@ -306,7 +317,7 @@ impl List<'_> {
 
     /// Returns why a resource doesn't run, only the first time.
     fn why(&mut self, id: &str) -> Option<String> {
-        self.reasons.remove(id.split(':').next().unwrap_or(id))
+        self.reasons.remove(base_id(id))
     }
 
     fn collect(&mut self, resource: &ResourceOverview, depth: usize) {
@@ -341,9 +352,7 @@ impl List<'_> {
             }
             ResourceKind::Clone => {
                 let inner = resource.children.first();
-                let inner = inner
-                    .and_then(|child| child.id.split(':').next())
-                    .unwrap_or("");
+                let inner = inner.map_or("", |child| base_id(&child.id));
                 let promotable = if resource.promotable {
                     " (promotable)"
                 } else {

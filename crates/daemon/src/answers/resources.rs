@@ -312,6 +312,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     for (id, agent) in configured(&cib.resources) {
         list.push(Resource {
             maybe: maybe(&id),
+            disabled: shared.base.is_disabled(&id),
             id,
             agent,
             role: "Stopped".to_owned(),
@@ -320,7 +321,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     }
     for found in active(&cib, &options).unwrap_or_default() {
         let id = found.resource.to_string();
-        let plain = id.split(':').next().unwrap_or(&id);
+        let plain = manager::base_id(&id);
         let place = list.iter().position(|r| r.id == id || r.id == plain);
         let place = place.unwrap_or_else(|| {
             list.push(Resource {
@@ -339,7 +340,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
         }
     }
     for (resource, changing) in changes(manager, name) {
-        let plain = resource.split(':').next().unwrap_or(resource);
+        let plain = manager::base_id(resource);
         let mut all = list.iter_mut();
         if let Some(found) = all.find(|r| r.id == resource || r.id == plain) {
             found.changing = Some(changing);

@@ -72,6 +72,13 @@ impl Agent {
         self.class == Class::Ocf && self.provider == "heartbeat" && self.kind == "IPaddr2"
     }
 
+    /// Returns true for the health checks `ocf:ringwright:http` and `ocf:pacemaker:ping`. They start nothing, so they need no fencing.
+    #[must_use]
+    pub fn is_health_check(&self) -> bool {
+        let name = (self.provider.as_str(), self.kind.as_str());
+        self.class == Class::Ocf && matches!(name, ("ringwright", "http") | ("pacemaker", "ping"))
+    }
+
     /// Returns true for a fence agent. Its resource is a fence device, which runs nowhere.
     #[must_use]
     pub fn is_device(&self) -> bool {
