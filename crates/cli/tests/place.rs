@@ -128,6 +128,10 @@ fn constraints_without_effect_are_listed() {
     let out = output(&["--why", "ip", "-"], with);
     let line = format!("\n  c has no effect: {reason}");
     assert!(out.contains(&line), "{out}");
+    let by_day = "<rsc_location id='l' rsc='ip'><rule id='r' score='-INFINITY'><date_expression id='e' operation='date_spec'>\
+        <date_spec id='d' hours='9-16'/></date_expression></rule></rsc_location>";
+    let out = output(&["--now", "2026-01-05 23:00:00Z", "-"], by_day);
+    assert!(out.contains("l: its rule depends on the time"), "{out}");
 }
 
 #[test]
@@ -188,6 +192,35 @@ fn remedies_for_a_node_are_listed() {
         (status, &*err),
         (1, "ringwright: cluster.xml: there is no node `n9`\n")
     );
+}
+
+#[test]
+fn remedies_reach_the_resources_that_it_waits_for() {
+    let output = |args: &[&str], cib: &str| {
+        let args = [&["--why", "ip", "-"], args].concat();
+        place_in(&directory(), &args, cib.as_bytes()).1
+    };
+    let order =
+        "<rsc_order id='o' first='db-clone' first-action='promote' then='ip' then-action='start'/>";
+    let with = "<rsc_colocation id='c' rsc='ip' with-rsc='db-clone' with-rsc-role='Promoted' score='INFINITY'/>";
+    let ban = "<rsc_location id='l' rsc='db-clone'><rule id='r' role='Promoted' score='-INFINITY'>\
+        <expression id='e' attribute='pingd' operation='not_defined'/></rule></rsc_location>";
+    let out = output(&["--node", "n2"], &promotable(&[order, with, ban].concat()));
+    let commands: Vec<_> = out.split('`').skip(1).step_by(2).collect();
+    assert_eq!(
+        commands,
+        [
+            "pcs constraint location db-clone rule role=Promoted score=INFINITY '#uname' eq n2",
+            "pcs constraint delete l"
+        ],
+        "{out}"
+    );
+
+    let plain = promotable(order).replace("value='true'", "value='false'");
+    let out = output(&[], &plain);
+    assert!(out.contains("db-clone is not a promotable clone"), "{out}");
+    let out = output(&["--node", "n1"], &plain);
+    assert!(out.contains("`pcs constraint delete o`"), "{out}");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 mod attribute;
 mod monitor;
 mod node;
+mod operations;
 mod query;
 mod resource;
 

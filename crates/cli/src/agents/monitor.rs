@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use clap::Parser;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::escaped;
 use ringwright_placement::{
     NodeOverview, Options as Planning, Overview, ResourceKind, ResourceOverview, overview,
@@ -130,7 +131,7 @@ fn resource(out: &mut String, shown: &Overview, it: &ResourceOverview, id: &str,
         let id = if it.unique {
             &child.id
         } else {
-            child.id.split(':').next().unwrap_or(&child.id)
+            base_id(&child.id)
         };
         resource(out, shown, child, id, &deeper);
     }

@@ -6,7 +6,7 @@ use clap::Parser;
 use ringwright_node::manager::base_id;
 use ringwright_placement::cib::{NvSet, Primitive, Resource};
 
-use super::{CommandError, CommandResult, configuration, control, status};
+use super::{CommandError, CommandResult, configuration, control, operations, status};
 use crate::edit::resource::{Relocation, ban, inside, set_utilization};
 
 /// Options of `crm_resource`.
@@ -18,15 +18,25 @@ use crate::edit::resource::{Relocation, ban, inside, set_utilization};
 )]
 pub(super) struct Options {
     /// The resource
-    #[arg(short, long, value_name = "ID")]
+    #[arg(
+        short,
+        long,
+        value_name = "ID",
+        required_unless_present = "list_operations",
+        default_value = "",
+        hide_default_value = true
+    )]
     resource: String,
+    /// Print the operations of all resources or of one, on all nodes or on the one given by --node
+    #[arg(short = 'O', long)]
+    list_operations: bool,
     /// Print where it runs
     #[arg(short = 'W', long)]
     locate: bool,
     /// Keep it off the node given by --node
     #[arg(short = 'B', long, requires = "node")]
     ban: bool,
-    /// The node to ban
+    /// The node
     #[arg(short = 'N', long, value_name = "NAME")]
     node: Option<String>,
     /// Read a meta attribute, such as `notify`
@@ -56,6 +66,9 @@ impl Options {
     pub(super) fn run(self) -> CommandResult {
         if self.locate {
             return self.place();
+        }
+        if self.list_operations {
+            return operations::list(&self.resource, self.node.as_deref());
         }
         if self.ban {
             let relocation = Relocation {

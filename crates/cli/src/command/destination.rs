@@ -8,7 +8,6 @@ use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::NodeState;
 use ringwright_node::manager::base_id;
-use ringwright_placement::cib::Constraint;
 use ringwright_placement::{Cib, Options, Role, Verb, active, place};
 
 use crate::configuration::Target;
@@ -63,14 +62,9 @@ impl Destination {
         let after = self.current_nodes(&now);
         let hint = format!("`ringwright resource clear {id}` removes the constraint");
         if after == before || after.is_empty() {
-            // Constraints of earlier bans stay.
-            let is_ours = |it: &Constraint| {
-                it.attrs().id().starts_with("cli-") && !cib.constraints.contains(it)
-            };
-            self.target.configuration.change(|now| {
-                now.constraints.retain(|it| !is_ours(it));
-                Ok(())
-            })?;
+            self.target
+                .configuration
+                .change(|now| resource::restore_relocations(now, &id, &cib))?;
             return Err(Failure::new(format!(
                 "{id} has not moved, and its constraint is removed: `ringwright place --why {id}` says why"
             )));

@@ -8,7 +8,7 @@ use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{self, NodeState};
-use ringwright_node::manager::agent_of;
+use ringwright_node::manager::{agent_of, base_id};
 use ringwright_placement::{Cib, cib};
 
 use super::Outcome;
@@ -222,7 +222,9 @@ Examples:
     #[command(after_help = "Example:\n  ringwright resource disable ClusterIP")]
     Disable(ResourceArgs),
     /// Stop a resource, and start it again
-    #[command(after_help = "Example:\n  ringwright resource restart web")]
+    #[command(
+        after_help = "Examples:\n  ringwright resource restart web\n  ringwright resource restart db-clone n2"
+    )]
     Restart(Restart),
     /// Show how often resources have failed on each node
     #[command(after_help = "Example:\n  ringwright resource failcount web")]
@@ -598,7 +600,7 @@ impl ListArgs {
             document.resources.retain(|it| is_selected(&it.ids()));
             let left = document.resources.iter().flat_map(|it| it.ids());
             let left: Vec<String> = left.map(str::to_owned).collect();
-            let is_left = |id: &str| left.iter().any(|it| id.split(':').next() == Some(it));
+            let is_left = |id: &str| left.iter().any(|it| base_id(id) == it);
             state.resources.retain(|it| is_left(&it.id));
             // History of resources that are not configured would be shown as orphaned.
             for node in &mut document.status.nodes {

@@ -7,13 +7,15 @@ use clap::Args;
 use ringwright_command::Failure;
 use ringwright_control::resources::Resources;
 use ringwright_node::manager::base_id;
-use ringwright_placement::{Options, ResourceOverview, overview};
+use ringwright_placement::cib::Resource;
+use ringwright_placement::{Cib, Options, ResourceOverview, overview};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::sleep;
 
 use crate::configuration::Configuration;
-use crate::edit::resource;
+use crate::edit::EditResult;
+use crate::edit::resource::{self, Relocation};
 
 /// Number of status queries per second.
 const POLLS_PER_SECOND: u32 = 5;
@@ -23,6 +25,8 @@ const POLLS_PER_SECOND: u32 = 5;
 pub(super) struct Restart {
     /// Id of the resource
     resource: String,
+    /// Restart only the instances of a clone on this node
+    node: Option<String>,
     /// How long to wait for the stop, and again for the start, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     wait: u64,
@@ -40,10 +44,17 @@ impl Restart {
             .into_iter()
             .map(str::to_owned)
             .collect();
+        if self.node.is_some() && !is_cloned(&cib, id) {
+            return Err(Failure::new(format!(
+                "{id} is not a clone: restart it without a node"
+            )));
+        }
         let runs = self.running(&inside)?;
         if runs == 0 {
+            let there = self.node.as_ref().map(|node| format!(" on {node}"));
+            let there = there.unwrap_or_default();
             return Err(Failure::new(format!(
-                "{id} is not running: see `ringwright status`"
+                "{id} is not running{there}: see `ringwright status`"
             )));
         }
         if overview(&cib, &Options::default())
@@ -54,25 +65,53 @@ impl Restart {
             )));
         }
         let mut poller = Poller::new()?;
-        let role = self.configuration.change(|cib| {
-            let role = resource::target_role(cib, id)?;
-            resource::set_disabled(cib, id, true)?;
-            Ok(role)
+        let before = self.configuration.change(|cib| {
+            let before = cib.clone();
+            self.stop(cib).map(|()| before)
         })?;
         let stopped = self.until(&mut poller, |now| now == 0, &inside);
         // Enable it again even after an error.
-        let before = [("target-role".to_owned(), role)];
-        self.configuration
-            .change(|cib| resource::set_meta(cib, id, &before))?;
+        self.configuration.change(|cib| self.resume(cib, &before))?;
         stopped?;
         self.until(&mut poller, |now| now >= runs, &inside)?;
         Ok(writeln!(anstream::stdout(), "{id} was restarted")?)
     }
 
-    /// Returns the number of running instances.
+    /// Disables the resource, or bans it from the node.
+    fn stop(&self, cib: &mut Cib) -> EditResult {
+        if self.node.is_none() {
+            return resource::set_disabled(cib, &self.resource, true);
+        }
+        let relocation = Relocation {
+            resource: &self.resource,
+            node: self.node.as_deref(),
+            promoted: false,
+            current_nodes: &[],
+            until: None,
+        };
+        resource::ban(cib, &relocation).map(drop)
+    }
+
+    /// Undoes [`Restart::stop`].
+    fn resume(&self, cib: &mut Cib, before: &Cib) -> EditResult {
+        let id = &self.resource;
+        if self.node.is_some() {
+            return resource::restore_relocations(cib, id, before);
+        }
+        let role = resource::target_role(&mut before.clone(), id)?;
+        resource::set_meta(cib, id, &[("target-role".to_owned(), role)])
+    }
+
+    /// Returns the number of running instances, on the node if one is named.
     fn running(&self, inside: &[String]) -> Result<usize, Failure> {
-        let resources = self.configuration.cluster()?.resources()?;
-        Ok(instances(&resources, inside))
+        let mut state = self.configuration.cluster()?.resources()?;
+        if let Some(node) = &self.node {
+            for resource in &mut state.resources {
+                resource.nodes.retain(|it| it == node);
+                resource.maybe.retain(|it| it == node);
+            }
+        }
+        Ok(instances(&state, inside))
     }
 
     fn until(
@@ -101,6 +140,12 @@ pub(super) fn instances(state: &Resources, ids: &[impl AsRef<str>]) -> usize {
     let is_member = |id: &str| ids.iter().any(|it| it.as_ref() == base_id(id));
     let members = state.resources.iter().filter(|it| is_member(&it.id));
     members.map(|it| it.nodes.len() + it.maybe.len()).sum()
+}
+
+/// Returns true for a clone and for the resources inside it.
+fn is_cloned(cib: &Cib, id: &str) -> bool {
+    let mut all = cib.resources.iter();
+    all.any(|it| matches!(it, Resource::Clone(_)) && it.ids().contains(&id))
 }
 
 /// Returns true if the cluster doesn't manage one of the resources with these ids.

@@ -6,7 +6,7 @@ use ringwright_command::{Failure, near};
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::agent::MetaData;
 use ringwright_node::manager::{
-    OptionError, agent_of, check_meta, check_option, meta_names, option_names,
+    OptionError, agent_of, base_id, check_meta, check_option, meta_names, option_names,
 };
 use ringwright_node::resource::{Agent, Class};
 use ringwright_placement::Cib;
@@ -124,9 +124,7 @@ fn unknown_references(cib: &Cib, constraint: &Constraint) -> Vec<String> {
         .collect();
 
     let named = ["rsc", "with-rsc", "first", "then"];
-    let named = named
-        .iter()
-        .filter_map(|key| attrs.get(key)?.split(':').next());
+    let named = named.iter().filter_map(|key| attrs.get(key).map(base_id));
     let unknown = named.filter(|name| !resources.contains(name));
     let mut lines: Vec<String> = unknown
         .map(|name| {

@@ -373,6 +373,16 @@ pub(crate) fn clear(cib: &mut Cib, resource: &str, node: Option<&str>) -> EditRe
     })
 }
 
+/// Restores the constraints of [`move_to`] and [`ban`] that a resource had in `before`, and removes its others.
+pub(crate) fn restore_relocations(cib: &mut Cib, resource: &str, before: &Cib) -> EditResult {
+    clear(cib, resource, None)?;
+    let ids = clear(&mut before.clone(), resource, None)?;
+    let all = before.constraints.iter();
+    let earlier = all.filter(|it| ids.iter().any(|id| id == it.attrs().id()));
+    cib.constraints.extend(earlier.cloned());
+    Ok(())
+}
+
 /// Removes the constraints of [`move_to`] and [`ban`] that have expired; returns their ids.
 pub(crate) fn clear_expired(
     cib: &mut Cib,

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ringwright_placement::IneffectiveConstraint;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::{Cib, Colocation, Constraint, Order, Resource, ResourceSet};
+use ringwright_placement::{IneffectiveConstraint, Overview, ResourceKind};
 
 /// One side of a colocation.
 #[derive(Clone, Copy)]
@@ -14,10 +15,11 @@ struct Side<'c> {
     promoted: bool,
 }
 
-/// Describes orders that start `resource` after a promotion, if no colocation leads from it to the promoted instance.
-/// Constraints in `idle` are ignored.
+/// Describes orders that start `resource` after a promotion, if that never happens or no colocation leads to the promoted
+/// instance. Constraints in `idle` are ignored.
 pub(super) fn missing_colocations(
     cib: &Cib,
+    before: &Overview,
     idle: &[IneffectiveConstraint],
     resource: &str,
 ) -> Vec<String> {
@@ -48,18 +50,34 @@ pub(super) fn missing_colocations(
             continue;
         }
         let promoted = promoted.iter().map(|name| outer(cib, name));
-        let missing = promoted.filter(|first| *first != own && !leads(&pairs, own, first));
-        found.extend(missing.map(|first| {
+        for first in promoted.filter(|first| *first != own) {
+            let mut shown = before.resources.iter();
+            let is_bundle = shown.any(|it| *it.id == *first && it.kind == ResourceKind::Bundle);
+            let flaw = if !is_promotable(before, first) && !is_bundle {
+                &format!("that never happens: {first} is not a promotable clone")
+            } else if !leads(&pairs, own, first) {
+                "no colocation keeps it with the promoted instance"
+            } else {
+                continue;
+            };
             let id = order.attrs.id();
-            format!("{id}: it starts after {first} is promoted, but no colocation keeps it with the promoted instance")
-        }));
+            found.push(format!(
+                "{id}: it starts after {first} is promoted, but {flaw}"
+            ));
+        }
     }
     found
 }
 
+/// Returns true if a top-level resource is a promotable clone.
+pub(super) fn is_promotable(before: &Overview, id: &str) -> bool {
+    let mut shown = before.resources.iter();
+    shown.any(|it| it.promotable && *it.id == *id)
+}
+
 /// Returns the configured resource that a name belongs to.
 pub(super) fn top_level<'c>(cib: &'c Cib, name: &str) -> Option<&'c Resource> {
-    let plain = name.split(':').next().unwrap_or(name);
+    let plain = base_id(name);
     let mut resources = cib.resources.iter();
     resources.find(|resource| resource.ids().contains(&plain))
 }

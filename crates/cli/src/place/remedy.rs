@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 
 use ringwright_command::Failure;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::{Constraint, Primitive, Resource, TicketState, parse_bool};
-use ringwright_placement::{Cause, Cib, NodeOverview, Reason, ResourceOverview, Score};
+use ringwright_placement::{
+    Attrs, Cause, Cib, INFINITY, NodeOverview, Reason, ResourceOverview, Score,
+};
 
 use super::colocation::top_level;
 use super::graph::label;
@@ -14,6 +17,9 @@ use crate::edit::{constraint, location, property, resource};
 
 /// Maximum number of resources considered: the resource itself and those tied to it by constraints.
 const RELATED_MAX: usize = 8;
+
+/// Maximum number of constraints whose deletion is tried as a last resort.
+const LAST_RESORTS_MAX: usize = 32;
 
 type Edit = Box<dyn Fn(&mut Cib) -> Result<(), Failure>>;
 
@@ -53,9 +59,10 @@ impl Remedy {
 
 /// Makes a resource prefer a node, or prefer to be promoted there.
 pub(super) fn preference(cib: &Cib, id: &str, node: &str, score: Score, promoted: bool) -> Remedy {
+    let rule = promotion_rule(id, node, score);
     let score = label::number(score);
     let words = if promoted {
-        format!("{id} rule role=Promoted score={score} '#uname' eq {node}")
+        rule
     } else {
         format!("{id} prefers {node}={score}")
     };
@@ -78,10 +85,16 @@ pub(super) fn preference(cib: &Cib, id: &str, node: &str, score: Score, promoted
     }
 }
 
-/// Adds a location constraint; `words` are the arguments of `constraint location`.
+/// Returns the arguments of `constraint location` that favour a promotion on a node.
+fn promotion_rule(id: &str, node: &str, score: Score) -> String {
+    let score = label::number(score);
+    format!("{id} rule role=Promoted score={score} '#uname' eq {node}")
+}
+
+/// Adds a location constraint; `words` are the arguments of `constraint location`, quoted for a shell.
 fn place(what: String, words: String) -> Remedy {
     Remedy::new(what, &format!("constraint location {words}"), move |cib| {
-        let words: Vec<&str> = words.split(' ').collect();
+        let words: Vec<&str> = words.split(' ').map(|it| it.trim_matches('\'')).collect();
         location::location(cib, &words, true)
     })
 }
@@ -105,9 +118,8 @@ pub(super) fn all(
         all.extend(of_resource(placed.cib, before, resource));
     }
     let ids = outer.ids();
-    let plain = |reason: &Reason| reason.resource.split(':').next().map(str::to_owned);
     let own = placed.placement.reasons.iter();
-    let own = own.filter(|reason| plain(reason).is_some_and(|id| ids.contains(&id.as_str())));
+    let own = own.filter(|reason| ids.contains(&base_id(&reason.resource)));
     let own = own.filter(|reason| {
         let gains = reason.after > reason.before.or(Some(0));
         (reason.node == node.name) != gains
@@ -129,6 +141,29 @@ pub(super) fn all(
     ));
     all.extend(of_locations(placed.cib, outer, &elsewhere));
     all
+}
+
+/// Returns deletions that help if the resource waits for another: of the bans on related resources, then of their orders.
+pub(super) fn last_resorts(cib: &Cib, outer: &Resource) -> Vec<Remedy> {
+    let ids = related(cib, outer).into_iter().flat_map(Resource::ids);
+    let named: BTreeSet<&str> = ids.flat_map(|id| constraint::naming(cib, id)).collect();
+    let tied = || {
+        let all = cib.constraints.iter();
+        all.filter(|it| named.contains(it.attrs().id()))
+    };
+    let bans = tied().filter(|it| match it {
+        Constraint::Location(location) => {
+            is_negative(&location.attrs) || location.rules.iter().any(|it| is_negative(&it.attrs))
+        }
+        _ => false,
+    });
+    let orders = tied().filter(|it| matches!(it, Constraint::Order(_)));
+    let all = bans.chain(orders).take(LAST_RESORTS_MAX);
+    all.map(|it| delete(it.attrs().id())).collect()
+}
+
+fn is_negative(attrs: &Attrs) -> bool {
+    attrs.get("score").is_some_and(|it| it.starts_with('-'))
 }
 
 fn of_node(node: &NodeOverview) -> Vec<Remedy> {
@@ -311,10 +346,7 @@ fn of_opt_in(cib: &Cib, related: &[&Resource], node: &NodeOverview) -> Vec<Remed
             .constraints
             .iter()
             .filter(|it| named.contains(&it.attrs().id()));
-        tied.any(|it| {
-            let score = it.attrs().get("score").unwrap_or_default();
-            matches!(it, Constraint::Colocation(_)) && !score.starts_with('-')
-        })
+        tied.any(|it| matches!(it, Constraint::Colocation(_)) && !is_negative(it.attrs()))
     });
     let prefer = |other: &&Resource| {
         let (id, node) = (other.attrs().id(), &node.name);
@@ -406,20 +438,29 @@ fn of_colocations(cib: &Cib, node: &NodeOverview, against: &[&Reason]) -> Vec<Re
         }
         let is_it = |it: &&Constraint| it.attrs().id() == &**id;
         let found = cib.constraints.iter().find(is_it);
-        let score = found.and_then(|it| it.attrs().get("score"));
-        let apart = score.is_some_and(|score| score.starts_with('-'));
-        let (verb, what) = if apart {
-            ("avoids", "ban OTHER from NODE")
-        } else {
-            ("prefers", "move OTHER to NODE")
-        };
-        if let Some(other) = top_level(cib, other) {
-            let (other, node) = (other.attrs().id(), &node.name);
-            let what = what.replace("OTHER", other).replace("NODE", node);
-            moves.push(place(what, format!("{other} {verb} {node}")));
+        if let (Some(found), Some(other)) = (found, top_level(cib, other)) {
+            moves.push(move_partner(found.attrs(), other.attrs().id(), &node.name));
         }
         deletions.push(delete(id));
     }
     moves.extend(deletions);
     moves
+}
+
+/// Moves `other` to where a colocation with it allows the node.
+fn move_partner(colocation: &Attrs, other: &str, node: &str) -> Remedy {
+    let role = match colocation.get("with-rsc") {
+        Some(primary) if primary == other => colocation.get("with-rsc-role"),
+        _ => colocation.get("rsc-role"),
+    };
+    if is_negative(colocation) {
+        let what = format!("ban {other} from {node}");
+        place(what, format!("{other} avoids {node}"))
+    } else if matches!(role, Some("Promoted" | "Master")) {
+        let what = format!("promote {other} on {node}");
+        place(what, promotion_rule(other, node, INFINITY))
+    } else {
+        let what = format!("move {other} to {node}");
+        place(what, format!("{other} prefers {node}"))
+    }
 }

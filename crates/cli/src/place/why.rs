@@ -41,12 +41,17 @@ pub(super) fn explain(
         let targets = targets(placed, r);
         explain_one(out, placed, before, r, &targets)?;
     }
-    constraints(out, placed, resource)?;
+    constraints(out, placed, before, resource)?;
     Ok(text::stuck(out, &placed.placement.graph)?)
 }
 
 /// Lists the resource's constraints that have no effect or lack a colocation.
-fn constraints(out: &mut dyn Write, placed: &Placed<'_>, resource: &str) -> io::Result<()> {
+fn constraints(
+    out: &mut dyn Write,
+    placed: &Placed<'_>,
+    before: &Overview,
+    resource: &str,
+) -> io::Result<()> {
     let outer = top_level(placed.cib, resource);
     let ids = outer.map_or_else(|| vec![resource], Resource::ids);
     let own: Vec<&str> = ids.iter().flat_map(|id| naming(placed.cib, id)).collect();
@@ -54,7 +59,7 @@ fn constraints(out: &mut dyn Write, placed: &Placed<'_>, resource: &str) -> io::
     for idle in placed.idle.iter().filter(own) {
         writeln!(out, "  {CAREFUL}{idle}{CAREFUL:#}")?;
     }
-    for line in missing_colocations(placed.cib, placed.idle, resource) {
+    for line in missing_colocations(placed.cib, before, placed.idle, resource) {
         writeln!(out, "  {CAREFUL}{line}{CAREFUL:#}")?;
     }
     Ok(())

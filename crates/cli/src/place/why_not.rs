@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use ringwright_command::Failure;
+use ringwright_node::manager::base_id;
 use ringwright_placement::cib::Resource;
-use ringwright_placement::{Cib, INFINITY, Options, Overview, Reason, Role, active};
+use ringwright_placement::{Cib, INFINITY, Options, Overview, Role, active};
 
-use super::colocation::top_level;
-use super::remedy::{Remedy, all, preference};
+use super::colocation::{is_promotable, top_level};
+use super::remedy::{Remedy, all, last_resorts, preference};
 use super::{BAD, CAREFUL, GOOD, Placed, TITLE, is_run_by_ringwright, plan};
 
 /// A resource on a node.
@@ -38,8 +39,7 @@ impl Goal<'_> {
         let is_active_here = |name: &&str| {
             let mut here = active.iter().filter(|it| *it.node == *self.node);
             here.any(|it| {
-                let plain = it.resource.split(':').next();
-                plain == Some(name) && (!self.promoted || it.role == Role::Promoted)
+                base_id(&it.resource) == *name && (!self.promoted || it.role == Role::Promoted)
             })
         };
         self.names.iter().all(is_active_here)
@@ -81,7 +81,7 @@ pub(super) fn explain(
         stuck: placed.placement.graph.stuck().len(),
     };
     if goal.holds(placed.after) {
-        goal.promoted = is_promotable(before, outer);
+        goal.promoted = is_promotable(before, outer.attrs().id());
         if !goal.promoted || goal.holds(placed.after) {
             writeln!(
                 out,
@@ -97,9 +97,16 @@ pub(super) fn explain(
         describe_placement(placed, &goal)
     )?;
     let id = outer.attrs().id();
-    let preference = preference(placed.cib, id, node, INFINITY, goal.promoted);
-    let remedies = all(placed, before, outer, there, preference);
-    let found = search(placed.cib, &goal, id, remedies);
+    let remedies = || {
+        let preference = preference(placed.cib, id, node, INFINITY, goal.promoted);
+        all(placed, before, outer, there, preference)
+    };
+    let mut found = search(placed.cib, &goal, id, remedies());
+    if found.is_empty() {
+        let mut more = remedies();
+        more.extend(last_resorts(placed.cib, outer));
+        found = search(placed.cib, &goal, id, more);
+    }
     if found.is_empty() {
         return Ok(explain_obstacles(out, placed, &goal)?);
     }
@@ -167,7 +174,7 @@ fn least(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
 
 /// Returns the names under which a resource is active.
 fn names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
-    let plain = resource.split(':').next().unwrap_or(resource);
+    let plain = base_id(resource);
     let members = |resource: &'a Resource| match resource {
         Resource::Group(group) => group.members.iter().map(|it| it.attrs.id()).collect(),
         other => vec![other.attrs().id()],
@@ -183,16 +190,10 @@ fn names<'a>(outer: &'a Resource, resource: &'a str) -> Vec<&'a str> {
     }
 }
 
-fn is_promotable(before: &Overview, outer: &Resource) -> bool {
-    let mut shown = before.resources.iter();
-    shown.any(|it| it.promotable && *it.id == *outer.attrs().id())
-}
-
 fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
     let active = active(placed.after, placed.options).unwrap_or_default();
     let own = active.iter().filter(|it| {
-        let plain = it.resource.split(':').next().unwrap_or_default();
-        goal.names.contains(&plain) && (!goal.promoted || it.role == Role::Promoted)
+        goal.names.contains(&base_id(&it.resource)) && (!goal.promoted || it.role == Role::Promoted)
     });
     let nodes: BTreeSet<&str> = own.map(|it| &*it.node).collect();
     let nodes: Vec<&str> = nodes.into_iter().collect();
@@ -207,9 +208,8 @@ fn describe_placement(placed: &Placed<'_>, goal: &Goal<'_>) -> String {
 /// Lists the remaining reasons against the node.
 fn explain_obstacles(out: &mut dyn Write, placed: &Placed<'_>, goal: &Goal<'_>) -> io::Result<()> {
     writeln!(out, "  {CAREFUL}no known change puts it there{CAREFUL:#}")?;
-    let plain = |reason: &Reason| reason.resource.split(':').next().map(str::to_owned);
     let reasons = placed.placement.reasons.iter().filter(|reason| {
-        let own = plain(reason).is_some_and(|id| goal.names.contains(&id.as_str()));
+        let own = goal.names.contains(&base_id(&reason.resource));
         own && *reason.node == *goal.node && reason.after.is_none_or(|score| score < 0)
     });
     let mut reasons: BTreeSet<String> = reasons
@@ -217,10 +217,7 @@ fn explain_obstacles(out: &mut dyn Write, placed: &Placed<'_>, goal: &Goal<'_>) 
         .collect();
     if reasons.is_empty() {
         let changes = placed.placement.changes.iter();
-        let own = changes.filter(|it| {
-            let plain = it.resource.split(':').next().unwrap_or_default();
-            goal.names.contains(&plain)
-        });
+        let own = changes.filter(|it| goal.names.contains(&base_id(&it.resource)));
         reasons.extend(own.filter_map(|it| it.reason.clone()));
     }
     for reason in reasons {

@@ -69,6 +69,21 @@ fn commands_without_effect_fail(lab: &Lab) {
             "{words}: {output:?}"
         );
     };
+    // As `azure-events` checks that nothing is pending.
+    let output = call(lab, 1, "crm_resource --list-operations -N n1");
+    let text = String::from_utf8_lossy(&output.stdout);
+    let start = "web\t(ocf:heartbeat:Dummy):\t Started: web_start_0 (node=n1, call=";
+    assert!(
+        text.contains(start) && text.ends_with("): complete\n"),
+        "{output:?}"
+    );
+    fails("resource restart web n1", "not a clone");
+    succeeds("resource move-with-constraint web n2 --wait=20");
+    succeeds("node standby n1 --wait=20");
+    fails("resource move web n1", "has not moved");
+    succeeds("constraint delete cli-prefer-web");
+    succeeds("node unstandby n1");
+    succeeds("resource move web n1");
     succeeds("cluster cib old.xml");
     // As `pgsql` bans a node whose data is too new.
     assert!(
@@ -150,6 +165,22 @@ fn the_promoted_instance_can_be_moved() {
     let output = move_to(&format!("n{other}"));
     let text = String::from_utf8_lossy(&output.stderr);
     assert!(text.contains("already"), "{text}");
+    let stops = |host| {
+        lab.log(host)
+            .matches(&format!("stop_0 on node {host}: exit code 0"))
+            .count()
+    };
+    let before = [stops(first), stops(other)];
+    let restart = [
+        RINGWRIGHT,
+        "resource",
+        "restart",
+        "db-clone",
+        &format!("n{first}"),
+    ];
+    let output = lab.exec(first, &restart);
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!([stops(first), stops(other)], [before[0] + 1, before[1]]);
     let constraints = lab.exec(first, &[RINGWRIGHT, "constraint", "location"]);
     assert_eq!(String::from_utf8_lossy(&constraints.stdout), "");
 }

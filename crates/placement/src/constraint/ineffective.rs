@@ -228,6 +228,9 @@ impl Cluster<'_> {
         };
         match attributes_used.into_iter().find(|name| !has(name)) {
             Some(name) => format!("no node satisfies its rule: none has the attribute {name}"),
+            None if rules.iter().any(depends_on_time) => {
+                "its rule depends on the time, and passes on no node now".to_string()
+            }
             None => "no node satisfies its rule".to_string(),
         }
     }
@@ -396,4 +399,11 @@ fn attributes<'c>(rule: &'c Rule, found: &mut Vec<&'c str>) {
             _ => {}
         }
     }
+}
+
+fn depends_on_time(rule: &Rule) -> bool {
+    rule.expressions.iter().any(|expression| match expression {
+        Expression::Rule(inner) => depends_on_time(inner),
+        other => matches!(other, Expression::Date(_)),
+    })
 }
