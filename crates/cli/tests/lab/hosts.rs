@@ -188,6 +188,13 @@ impl Lab {
         c
     }
 
+    /// Returns the output of a shell command that must succeed.
+    pub(crate) fn shell(&self, host: usize, command: &str) -> String {
+        let output = self.exec(host, &["timeout", "60", "sh", "-c", command]);
+        assert!(output.status.success(), "{command}: {output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
     fn run(&self, args: &[&str]) -> Output {
         // Background daemons would keep a piped standard input open.
         let mut command = self.script();

@@ -40,22 +40,25 @@ fn up(name: &str, kinds: &str) -> Lab {
     lab
 }
 
-/// Waits until a host has `count` working links.
-fn until_links(lab: &Lab, host: usize, count: usize) {
+/// Returns true if the host's tool succeeds in listing its links, and the list.
+fn links(lab: &Lab, host: usize) -> (bool, String) {
     let command: &[&str] = match lab.kind(host) {
         Kind::Corosync => &["corosync-cfgtool", "-n"],
         Kind::Ringwright => &[RINGWRIGHT, "links"],
     };
+    let output = lab.exec(host, command);
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    (output.status.success(), text)
+}
+
+/// Waits until a host has `count` working links.
+fn until_links(lab: &Lab, host: usize, count: usize) {
     lab.until(&format!("{count} links of host {host}"), || {
-        let output = lab.exec(host, command);
-        let text = String::from_utf8_lossy(&output.stdout);
+        let (succeeded, text) = links(lab, host);
         let working = text.matches("enabled connected").count();
         if lab.kind(host) == Kind::Ringwright {
             let all = working == 2 * (lab.hosts().count() - 1);
-            assert!(
-                !text.contains("LINK") || output.status.success() == all,
-                "{text}"
-            );
+            assert!(!text.contains("LINK") || succeeded == all, "{text}");
         }
         (working == count).then_some(())
     });
@@ -130,6 +133,68 @@ fn all_ciphers_and_hashes_interoperate() {
     }
 }
 
+/// The second link uses IPv6. Nodes start in descending order, the paths shrink and lose packets, and one node gets a wrong key.
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn a_ring_survives_bad_paths_and_a_wrong_key() {
+    let lab = Lab::up("kn6", "RCR");
+    share(&lab, 7);
+    for host in lab.hosts() {
+        let ipv6 = |text: String| text.replace("10.0.1.", "fd00:1::");
+        lab.second_network(host, &format!("{}/64 nodad", ipv6(second(host))));
+        let totem = format!("{ENCRYPTED}\n knet_pmtud_interval: 5");
+        lab.configure(host, &ipv6(conf(lab.hosts(), &totem)));
+    }
+    for first in lab.hosts().rev() {
+        lab.start(first);
+        lab.until_ring(&(first..=3).collect::<Vec<_>>());
+    }
+    all_links(&lab);
+
+    lower_mtu(&lab);
+    lab.must(&["cut", "1"]);
+    until_links(&lab, 1, 2);
+    until_links(&lab, 2, 3);
+    bursts_from_all(&lab);
+    lab.must(&["heal", "1"]);
+    all_links(&lab);
+
+    std::fs::write(lab.dir(3).join("etc/authkey"), [8; 256]).unwrap();
+    lab.stop(3, "TERM");
+    lab.start(3);
+    let complaints = || lab.log(1).matches("packets dropped on link").count();
+    lab.until("the wrong key is logged", || {
+        (complaints() > 0).then_some(())
+    });
+    lab.until_quorum(&[1, 2], true);
+    lab.until_quorum(&[3], false);
+
+    share(&lab, 7);
+    lab.stop(3, "TERM");
+    lab.hosts()
+        .for_each(|host| lab.must(&["loss", &host.to_string(), "10"]));
+    lab.start(3);
+    lab.until_quorum(&[1, 2, 3], true);
+    lab.assert_healthy();
+}
+
+/// Lowers the MTU of all interfaces, and waits until every node has measured its paths again.
+fn lower_mtu(lab: &Lab) {
+    const MTU: u32 = 1300;
+    for host in lab.hosts() {
+        let set = format!("ip link set eth0 mtu {MTU} && ip link set eth1 mtu {MTU}");
+        lab.shell(host, &set);
+    }
+    for host in lab.hosts() {
+        lab.until("a smaller MTU", || {
+            let (_, text) = links(lab, host);
+            let mtus = text.split("mtu: ").skip(1);
+            let mtus = mtus.filter_map(|rest| rest.split_whitespace().next()?.parse().ok());
+            (mtus.filter(|mtu: &u32| *mtu < MTU).count() == 4).then_some(())
+        });
+    }
+}
+
 /// No random packet loss, as corosync's links would go down and it would leave the ring. `RINGWRIGHT_ROUNDS` repeats the test.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
@@ -137,20 +202,35 @@ fn links_and_nodes_fail_under_load() {
     let lab = up("knl", "RCR");
     lab.start_all();
     let rounds = std::env::var("RINGWRIGHT_ROUNDS");
-    let rounds: u32 = rounds.map_or(1, |rounds| rounds.parse().unwrap());
+    let rounds: usize = rounds.map_or(1, |rounds| rounds.parse().unwrap());
     for round in 1..=rounds {
         println!("round {round}");
         all_links(&lab);
         disturbed_messages(&lab, &|sixteenths| match sixteenths {
-            1 => lab.must(&["cut", "1"]),
-            3 => lab.must(&["heal", "1"]),
-            4 => lab.second_link(2, false),
-            6 => lab.second_link(2, true),
-            8 => lab.stop(3, "KILL"),
-            11 => lab.start(3),
+            1 => change_key(&lab, round),
+            2 => lab.must(&["cut", "1"]),
+            4 => lab.must(&["heal", "1"]),
+            5 => lab.second_link(2, false),
+            7 => lab.second_link(2, true),
+            9 => lab.stop(3, "KILL"),
+            12 => lab.start(3),
             _ => {}
         });
     }
+}
+
+/// Changes the key for the `nth` time, by a reload on corosync and on ringwright in turn.
+fn change_key(lab: &Lab, nth: usize) {
+    share(lab, if nth.is_multiple_of(2) { 7 } else { 8 });
+    reload(lab, 1 + nth % 2);
+    until_rekeyed(lab, 1, nth);
+}
+
+fn until_rekeyed(lab: &Lab, host: usize, times: usize) {
+    let line = "refusing packets with the old key";
+    lab.until(line, || {
+        (lab.log(host).matches(line).count() == times).then_some(())
+    });
 }
 
 #[test]
@@ -171,10 +251,7 @@ fn keys_and_links_change_in_a_running_ring() {
         }
         reload(&lab, by);
         for host in lab.of_kind(Kind::Ringwright) {
-            lab.until("refusing packets with the old key", || {
-                let log = lab.log(host);
-                (log.matches("refusing packets with the old key").count() == by).then_some(())
-            });
+            until_rekeyed(&lab, host, by);
         }
         all_links(&lab);
     }
@@ -203,10 +280,8 @@ fn keys_and_links_change_in_a_running_ring() {
 fn until_listed(lab: &Lab, host: usize, count: usize) {
     if lab.kind(host) == Kind::Ringwright {
         lab.until("the link is removed", || {
-            let output = lab.exec(host, &[RINGWRIGHT, "links"]);
-            let text = String::from_utf8_lossy(&output.stdout);
-            let listed = text.matches("LINK").count() == count;
-            (listed && output.status.success()).then_some(())
+            let (succeeded, text) = links(lab, host);
+            (succeeded && text.matches("LINK").count() == count).then_some(())
         });
     }
 }

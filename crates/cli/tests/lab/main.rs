@@ -17,5 +17,6 @@ mod promotion;
 mod quorum;
 mod reload;
 mod resources;
+mod services;
 mod startup;
 mod view;

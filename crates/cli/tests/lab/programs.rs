@@ -53,13 +53,6 @@ fn printed_on(lab: &Lab, host: usize, command: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Returns the output of a shell command that must succeed.
-fn run(lab: &Lab, host: usize, command: &str) -> String {
-    let output = lab.exec(host, &["timeout", "60", "sh", "-c", command]);
-    assert!(output.status.success(), "{command}: {output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
 /// Returns the output and status of a command on host 1, without dates and ring ids, which differ between clusters.
 fn printed(lab: &Lab, command: &[&str]) -> String {
     let output = lab.exec(1, &[&["timeout", "20"], command].concat());
@@ -389,11 +382,11 @@ fn replace_daemon(lab: &Lab, host: usize, daemon: &[&str]) {
 /// Changes the cluster with `pcs` and with `crm`, and sees each change with the other.
 fn use_pcs_and_crm(lab: &Lab) {
     let shows = |host, command, text| {
-        let output = run(lab, host, command);
+        let output = lab.shell(host, command);
         assert!(output.contains(text), "{command}: {output}");
     };
-    run(lab, 1, "pcs resource create extra ocf:pacemaker:Dummy");
-    run(lab, 2, "crm resource move ClusterIP n2");
+    lab.shell(1, "pcs resource create extra ocf:pacemaker:Dummy");
+    lab.shell(2, "crm resource move ClusterIP n2");
     until_placed(lab, 1, 2, "Online: [ n1 n2 n3 ]");
     shows(2, "crm status", "* extra\t(ocf:pacemaker:Dummy):");
     shows(1, "pcs status", "IPaddr2):\t Started n2");
@@ -445,10 +438,10 @@ mod matrix {
         let lab = Lab::up("managers", "RR");
         lab.start_all();
         lab.until_quorum(&[1, 2], true);
-        let ours = |command: &str| run(&lab, 1, &format!("{RINGWRIGHT} {command}"));
+        let ours = |command: &str| lab.shell(1, &format!("{RINGWRIGHT} {command}"));
         let until_address = |is_there| {
             lab.until(&format!("the address is on n1: {is_there}"), || {
-                let addresses = run(&lab, 1, "ip -brief address");
+                let addresses = lab.shell(1, "ip -brief address");
                 (addresses.contains("192.168.56.56/") == is_there).then_some(())
             });
         };
@@ -475,14 +468,13 @@ mod matrix {
             let status = printed_on(&lab, 1, &["crm_mon", "-1"]);
             status.contains("Online: [ n1 n2 ]").then_some(())
         });
-        run(
-            &lab,
+        lab.shell(
             1,
             "cibadmin --replace --scope configuration --xml-file /run/cib.xml",
         );
         until_placed(&lab, 1, 1, "Online: [ n1 n2 ]");
 
-        run(&lab, 1, "cibadmin --query > /run/cib.xml");
+        lab.shell(1, "cibadmin --query > /run/cib.xml");
         lab.hosts().for_each(|host| stop_pacemaker(&lab, host));
         until_address(false);
         ours("cib replace /run/cib.xml");
