@@ -45,6 +45,7 @@ mod maintenance;
 mod membership;
 mod message;
 mod namesakes;
+mod newcomers;
 mod nodelist;
 mod options;
 mod own;
@@ -103,6 +104,7 @@ use leaving::Leaving;
 use local::Local;
 use membership::View;
 use message::{GROUP, Message, PID, Parts};
+use newcomers::Newcomers;
 use retry::Retries;
 use unfinished::Unfinished;
 use vouch::Vouching;
@@ -191,6 +193,8 @@ pub struct Manager {
     /// Nodes that joined with this ring. One that isn't in the group may know other holders of resources.
     #[cfg_attr(feature = "snapshot", serde(rename = "strangers"))]
     joined: Vec<NodeId>,
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    newcomers: Newcomers,
     parts: Parts,
     shared: SharedState,
     /// Ring of the last quorate membership in which this process settled.
@@ -297,6 +301,7 @@ impl Manager {
             synchronised: false,
             quorate: false,
             joined: Vec::new(),
+            newcomers: Newcomers::default(),
             parts: Parts::default(),
             shared,
             last_quorate_ring: 0,
@@ -503,6 +508,7 @@ impl Manager {
             self.storing_timeout(),
             self.leaving_timeout(),
             self.join_deadline(),
+            self.newcomers.poll_timeout().filter(|_| self.synchronised),
         ]
         .into_iter()
         .flatten()
@@ -580,6 +586,7 @@ impl Manager {
     /// Handles expired timers.
     pub fn handle_timeout(&mut self, now: Instant) {
         self.now = now;
+        self.end_wait_for_newcomers();
         self.on_time();
         self.run_pending();
         self.report_leave_blocker();

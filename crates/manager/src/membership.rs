@@ -177,6 +177,7 @@ impl Manager {
             .collect();
         self.leases
             .on_ring(now, *ring_id, members, !joined.is_empty());
+        self.newcomers.on_ring(members, &joined);
         self.joined = joined;
         self.spare_returned();
     }
@@ -185,6 +186,7 @@ impl Manager {
     pub fn on_synchronised(&mut self, now: Instant) {
         self.now = now;
         self.synchronised = true;
+        self.end_wait_for_newcomers();
         self.greet();
         if self.is_settled() && self.dc() == Some(self.me) && !self.spared.is_empty() {
             // A corosync node doesn't change the membership, but fencing depends on whether it is online.
@@ -196,6 +198,19 @@ impl Manager {
     pub fn on_quorum(&mut self, now: Instant, quorate: bool) {
         self.now = now;
         self.leases.on_quorum(quorate || self.ignores_quorum());
+        let group = self.members().to_vec();
+        let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(now, quorate, &group);
+        self.set_quorate(is_quorate);
+    }
+
+    pub(super) fn end_wait_for_newcomers(&mut self) {
+        let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
+        if self.synchronised && self.newcomers.is_over(self.now, group) {
+            self.set_quorate(true);
+        }
+    }
+
+    fn set_quorate(&mut self, quorate: bool) {
         if self.quorate != quorate {
             self.quorate = quorate;
             if self.view.as_ref().is_some_and(|view| view.greeted) {
@@ -262,6 +277,7 @@ impl Manager {
             ring: self.ring,
             members,
         }));
+        self.end_wait_for_newcomers();
         self.greet();
     }
 

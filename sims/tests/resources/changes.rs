@@ -6,7 +6,7 @@ use ringwright_node::manager::{Change, ChangeError};
 use ringwright_sims::Step;
 use ringwright_sims::script::Store;
 
-use super::{ADDRESS, configuration, n, settled, start, started};
+use super::{ADDRESS, configuration, n, restart, settled, start, started};
 
 fn cleanup() -> Change {
     Change::Cleanup {
@@ -115,6 +115,31 @@ fn an_isolated_change_never_replaces_an_acknowledged_one() {
         .count();
     let epoch = c.manager(1).shared().base.version().epoch;
     assert_eq!(epoch, kept.epoch + made as u64);
+}
+
+/// Both nodes are on the ring, and make it quorate, before their managers have joined the group.
+#[test]
+fn a_lone_node_waits_for_the_managers_of_nodes_that_start() {
+    for lone in 1..=3 {
+        let mut c = settled(3);
+        let others: Vec<u32> = (1..=3).filter(|id| *id != lone).collect();
+        c.isolate(&[lone]);
+        c.until("majority", |c| {
+            let manager = c.manager(others[0]);
+            manager.members().len() == 2 && manager.is_quorate()
+        });
+        c.change(others[0], configuration(&[], ADDRESS)).unwrap();
+        for id in &others {
+            c.crash(*id);
+        }
+        c.pass(Duration::from_secs(5)).heal();
+        for id in &others {
+            restart(&mut c, *id);
+        }
+        c.until("three", Step::is_whole);
+        let text = c.manager(lone).shared().base.text();
+        assert!(text.contains("ClusterIP"), "node {lone} undid the change");
+    }
 }
 
 #[test]

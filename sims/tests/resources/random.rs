@@ -281,10 +281,15 @@ impl Story {
         let broken = violation
             .or_else(|| properties.find_map(|(name, broken)| Some((*name, broken(self, c)?))));
         if let Some((name, how)) = broken {
+            if std::env::var("RINGWRIGHT_SCHEDULES").is_ok_and(|count| count == "1") {
+                for record in &c.world().history().records {
+                    println!("{} {} {:?}", record.at, record.life.node, record.kind);
+                }
+            }
             let troubles = self.troubles.all.iter();
             let names: Vec<_> = troubles.map(|it| format!("{it:?}")).collect();
             panic!(
-                "seed {seed}: {name}: {how}\n{}\nRINGWRIGHT_TROUBLES={} RINGWRIGHT_SEED={seed} RINGWRIGHT_SCHEDULES=1 replays it",
+                "seed {seed}: {name}: {how}\n{}\nRINGWRIGHT_TROUBLES={} RINGWRIGHT_SEED={seed} RINGWRIGHT_SCHEDULES=1 replays it, with all events",
                 self.log.join("\n"),
                 names.join(","),
             );

@@ -1,0 +1,50 @@
+//! Delays the gain of quorum until nodes that have just joined the ring could join the managers' group.
+//!
+//! A node that starts votes before its manager is a member, so at first it looks like a corosync node. Without the wait, a lone member
+//! would put its old configuration in force, and start what still runs on that node.
+
+use alloc::collections::BTreeSet;
+use core::time::Duration;
+
+use crate::{Instant, NodeId};
+
+/// A manager joins at its node's next visit of the token. After this time, the node counts as one without a manager.
+const WAIT: Duration = Duration::from_secs(1);
+
+/// Nodes that have joined the ring, and may yet join the group.
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Newcomers {
+    nodes: BTreeSet<NodeId>,
+    /// The end of the wait, while the ring is quorate and the manager isn't.
+    until: Option<Instant>,
+}
+
+impl Newcomers {
+    /// A ring was installed.
+    pub(super) fn on_ring(&mut self, members: &[NodeId], joined: &[NodeId]) {
+        self.nodes.extend(joined);
+        self.nodes.retain(|node| members.contains(node));
+    }
+
+    /// The ring is quorate or not. Returns true if a manager without quorum may gain it at once.
+    pub(super) fn on_quorum(&mut self, now: Instant, quorate: bool, group: &[NodeId]) -> bool {
+        self.until = quorate.then(|| now + WAIT);
+        self.is_over(now, group)
+    }
+
+    /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up.
+    pub(super) fn is_over(&mut self, now: Instant, group: &[NodeId]) -> bool {
+        self.nodes.retain(|node| !group.contains(node));
+        let is_over = |until: &mut Instant| self.nodes.is_empty() || *until <= now;
+        let is_over = self.until.take_if(is_over).is_some();
+        if is_over {
+            self.nodes.clear();
+        }
+        is_over
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
+        self.until
+    }
+}
