@@ -43,7 +43,16 @@ pub(crate) fn text(snapshot: Option<&Snapshot>) -> String {
     }
     let mut text = String::new();
     encode(&mut text, &registry).expect("writing to a string succeeds");
-    text
+    with_counter_suffixes(&text)
+}
+
+/// Converts the encoder's output to Prometheus's own text format, which `promtool` checks: there, comments name a counter with its `_total`.
+fn with_counter_suffixes(text: &str) -> String {
+    let lines = text.lines();
+    let counters = lines.filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
+    counters.fold(text.to_owned(), |text, name| {
+        text.replace(&format!(" {name} "), &format!(" {name}_total "))
+    })
 }
 
 fn gauge(
@@ -310,6 +319,7 @@ mod tests {
             "ha_cluster_corosync_quorum_votes{type=\"expected_votes\"} 3.0",
             "ha_cluster_corosync_ring_errors{} 1.0",
             "ringwright_link_up{node=\"b\",number=\"1\",address=\"10.0.0.2\"} 0.0",
+            "# TYPE ringwright_ring_operational_entered_total counter",
             "ringwright_ring_operational_entered_total 4",
         ] {
             assert!(

@@ -146,7 +146,7 @@ enum AskedProgress {
     Queued,
     /// Accepted by the ring, not yet delivered.
     Sent,
-    /// Delivered before the members had settled, so it had no effect.
+    /// To be sent later: it was delivered before the members had settled, or they are about to gain quorum.
     Again,
     /// Applied. All members still have to store it.
     Made {
@@ -593,6 +593,7 @@ impl Manager {
     }
 
     fn ask(&mut self, id: u64, change: Change) {
+        let lacks_quorum = self.is_settled() && !self.may_make(&change);
         let refused = if self.has_left() {
             Some(ChangeError::Leaving)
         } else if self.asked.len() >= CHANGES_MAX
@@ -600,7 +601,7 @@ impl Manager {
             || self.outbox_bytes > OUTBOX_MAX
         {
             Some(ChangeError::TooMany { limit: CHANGES_MAX })
-        } else if self.is_settled() && !self.may_make(&change) {
+        } else if lacks_quorum && !self.newcomers.defers_changes() {
             Some(ChangeError::NoQuorum)
         } else {
             self.refuse(&change)
@@ -609,12 +610,13 @@ impl Manager {
             self.answer(id, Err(refused));
             return;
         }
-        let message = Message::Change {
-            id,
-            change: change.clone(),
+        let progress = if lacks_quorum {
+            AskedProgress::Again
+        } else {
+            let change = change.clone();
+            self.send(&Message::Change { id, change });
+            AskedProgress::Queued
         };
-        self.send(&message);
-        let progress = AskedProgress::Queued;
         self.asked.insert(id, Asked { change, progress });
     }
 

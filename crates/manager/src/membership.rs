@@ -201,12 +201,18 @@ impl Manager {
         let group = self.members().to_vec();
         let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(now, quorate, &group);
         self.set_quorate(is_quorate);
+        if !quorate && self.is_settled() {
+            self.resend_changes();
+        }
     }
 
     pub(super) fn end_wait_for_newcomers(&mut self) {
         let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
         if self.synchronised && self.newcomers.is_over(self.now, group) {
             self.set_quorate(true);
+        }
+        if self.newcomers.ends_deferral(self.now) && self.is_settled() {
+            self.resend_changes();
         }
     }
 
@@ -618,7 +624,7 @@ impl Manager {
         }
     }
 
-    fn resend_changes(&mut self) {
+    pub(super) fn resend_changes(&mut self) {
         let is_again = |progress: &AskedProgress| *progress == AskedProgress::Again;
         let again = self
             .asked
@@ -633,7 +639,7 @@ impl Manager {
                     asked.progress = AskedProgress::Queued;
                 }
                 self.send(&Message::Change { id, change });
-            } else {
+            } else if !self.newcomers.defers_changes() {
                 self.answer(id, Err(ChangeError::NoQuorum));
             }
         }

@@ -18,6 +18,8 @@ pub(super) struct Newcomers {
     nodes: BTreeSet<NodeId>,
     /// The end of the wait, while the ring is quorate and the manager isn't.
     until: Option<Instant>,
+    /// Changes aren't refused for lack of quorum before this time, by which the other members have waited, too.
+    defers_until: Option<Instant>,
 }
 
 impl Newcomers {
@@ -30,7 +32,19 @@ impl Newcomers {
     /// The ring is quorate or not. Returns true if a manager without quorum may gain it at once.
     pub(super) fn on_quorum(&mut self, now: Instant, quorate: bool, group: &[NodeId]) -> bool {
         self.until = quorate.then(|| now + WAIT);
-        self.is_over(now, group)
+        let is_over = self.is_over(now, group);
+        self.defers_until = self.until.map(|until| until + WAIT);
+        is_over
+    }
+
+    /// Returns true while changes wait for the quorum.
+    pub(super) fn defers_changes(&self) -> bool {
+        self.defers_until.is_some()
+    }
+
+    /// Returns true once, when changes have waited long enough.
+    pub(super) fn ends_deferral(&mut self, now: Instant) -> bool {
+        self.defers_until.take_if(|until| *until <= now).is_some()
     }
 
     /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up.
@@ -45,6 +59,6 @@ impl Newcomers {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {
-        self.until
+        self.until.or(self.defers_until)
     }
 }

@@ -49,6 +49,7 @@ impl Manager {
                 self.last_quorate_ring = self.ring.seq;
                 self.shared.base = self.shared.base.agreed(self.ring.seq);
                 self.store_config();
+                self.resend_changes();
             }
             Message::Change { id, change } => self.on_change(from, id, &change),
             Message::Stored { term, version } => {

@@ -143,6 +143,19 @@ fn a_lone_node_waits_for_the_managers_of_nodes_that_start() {
 }
 
 #[test]
+fn a_change_waits_while_a_voter_may_still_bring_a_manager() {
+    for (count, voters) in [(3, &[2, 3][..]), (5, &[3, 4, 5])] {
+        let mut c = started(count, voters);
+        let everyone: Vec<u32> = (1..=count).collect();
+        c.until_ring_of(&everyone);
+        c.until("settled", |c| c.manager(1).is_settled());
+        c.pass(Duration::from_millis(200));
+        assert!(c.is_quorate(1) && !c.manager(1).is_quorate());
+        assert!(c.change(1, configuration(&[], "")).is_ok(), "{count} nodes");
+    }
+}
+
+#[test]
 fn an_early_change_waits_for_the_members_to_settle() {
     let mut c = started(3, &[]);
     let members = |c: &Step| c.manager(1).members().len() == 3;

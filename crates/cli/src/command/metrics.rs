@@ -25,7 +25,7 @@ use super::Outcome;
 use crate::metrics::{self, Snapshot};
 
 /// The format that Prometheus reads.
-const FORMAT: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// A daemon that doesn't answer within this time hangs. Prometheus must learn that before its scrape times out.
 const TIME_LIMIT: Duration = Duration::from_secs(1);

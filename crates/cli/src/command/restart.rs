@@ -49,10 +49,10 @@ impl Restart {
                 "{id} is not a clone: restart it without a node"
             )));
         }
+        let there = self.node.as_ref().map(|node| format!(" on {node}"));
+        let there = there.unwrap_or_default();
         let runs = self.running(&inside)?;
         if runs == 0 {
-            let there = self.node.as_ref().map(|node| format!(" on {node}"));
-            let there = there.unwrap_or_default();
             return Err(Failure::new(format!(
                 "{id} is not running{there}: see `ringwright status`"
             )));
@@ -74,7 +74,7 @@ impl Restart {
         self.configuration.change(|cib| self.resume(cib, &before))?;
         stopped?;
         self.until(&mut poller, |now| now >= runs, &inside)?;
-        Ok(writeln!(anstream::stdout(), "{id} was restarted")?)
+        Ok(writeln!(anstream::stdout(), "{id} was restarted{there}")?)
     }
 
     /// Disables the resource, or bans it from the node.

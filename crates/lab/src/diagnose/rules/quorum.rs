@@ -255,7 +255,7 @@ pub(super) fn too_few_votes(case: &Case) -> Option<Answer> {
         ),
         check: "ip -br link; corosync-cfgtool -s  # which nodes are `disconnected`?".to_owned(),
         remedy: if who.is_empty() {
-            "Repair the network to the missing nodes, or start them.".to_owned()
+            "Start or reconnect the missing nodes; unlist any that are gone for good.".to_owned()
         } else {
             format!("Start {who}, or repair the network to them.")
         },
