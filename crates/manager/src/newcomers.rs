@@ -18,7 +18,7 @@ pub(super) struct Newcomers {
     nodes: BTreeSet<NodeId>,
     /// The end of the wait, while the ring is quorate and the manager isn't.
     until: Option<Instant>,
-    /// Changes aren't refused for lack of quorum before this time, by which the other members have waited, too.
+    /// Changes aren't refused for lack of quorum before this time, by which the end of the wait is delivered.
     defers_until: Option<Instant>,
 }
 
@@ -47,10 +47,12 @@ impl Newcomers {
         self.defers_until.take_if(|until| *until <= now).is_some()
     }
 
-    /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up.
+    /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up. Only a lone member waits:
+    /// another may have quorum already, and would stop its resources for a member without.
     pub(super) fn is_over(&mut self, now: Instant, group: &[NodeId]) -> bool {
         self.nodes.retain(|node| !group.contains(node));
-        let is_over = |until: &mut Instant| self.nodes.is_empty() || *until <= now;
+        let is_over =
+            |until: &mut Instant| self.nodes.is_empty() || group.len() > 1 || *until <= now;
         let is_over = self.until.take_if(is_over).is_some();
         if is_over {
             self.nodes.clear();

@@ -144,15 +144,24 @@ fn a_lone_node_waits_for_the_managers_of_nodes_that_start() {
 
 #[test]
 fn a_change_waits_while_a_voter_may_still_bring_a_manager() {
-    for (count, voters) in [(3, &[2, 3][..]), (5, &[3, 4, 5])] {
-        let mut c = started(count, voters);
-        let everyone: Vec<u32> = (1..=count).collect();
-        c.until_ring_of(&everyone);
-        c.until("settled", |c| c.manager(1).is_settled());
-        c.pass(Duration::from_millis(200));
-        assert!(c.is_quorate(1) && !c.manager(1).is_quorate());
-        assert!(c.change(1, configuration(&[], "")).is_ok(), "{count} nodes");
-    }
+    let mut c = started(3, &[2, 3]);
+    c.until_ring_of(&[1, 2, 3]);
+    c.until("settled", |c| c.manager(1).is_settled());
+    c.pass(Duration::from_millis(200));
+    assert!(c.is_quorate(1) && !c.manager(1).is_quorate());
+    assert!(c.change(1, configuration(&[], "")).is_ok());
+}
+
+#[test]
+fn a_node_that_returns_beside_a_voter_takes_no_quorum_away() {
+    let mut c = started(3, &[3]);
+    c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());
+    c.crash(1);
+    c.until("alone", |c| c.manager(2).members().len() == 1);
+    start(&mut c, 1);
+    let lacks_quorum = |c: &Step| c.manager(2).is_settled() && !c.manager(2).is_quorate();
+    assert!(!c.within(Duration::from_secs(5), lacks_quorum));
+    assert_eq!(c.manager(2).members().len(), 2);
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn quorate_node_is_not_to_be_stopped() {
 fn node_without_quorum_may_be_cut_off() {
     let found = explain("alone", &[".quorumtool"]);
     assert!(
-        found[0].remedy.starts_with("Repair the network"),
+        found[0].remedy.starts_with("Start or reconnect"),
         "{found:#?}"
     );
     assert_eq!(found[0].confidence, Confidence::Likely);
