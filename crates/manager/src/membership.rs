@@ -187,7 +187,6 @@ impl Manager {
         self.now = now;
         self.synchronised = true;
         self.end_wait_for_newcomers();
-        self.greet();
         if self.is_settled() && self.dc() == Some(self.me) && !self.spared.is_empty() {
             // A corosync node doesn't change the membership, but fencing depends on whether it is online.
             self.send(&Message::Tick { now: self.unix() });
@@ -201,16 +200,19 @@ impl Manager {
         let group = self.members().to_vec();
         let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(now, quorate, &group);
         self.set_quorate(is_quorate);
+        self.greet();
         if !quorate && self.is_settled() {
             self.resend_changes();
         }
     }
 
+    /// Ends the wait if it is over, and introduces this member if it may.
     pub(super) fn end_wait_for_newcomers(&mut self) {
         let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
         if self.synchronised && self.newcomers.is_over(self.now, group) {
             self.set_quorate(true);
         }
+        self.greet();
         if self.newcomers.ends_deferral(self.now) && self.is_settled() {
             self.resend_changes();
         }
@@ -284,7 +286,6 @@ impl Manager {
             members,
         }));
         self.end_wait_for_newcomers();
-        self.greet();
     }
 
     fn on_departed(&mut self, node: NodeId, orderly: bool) {
@@ -313,13 +314,10 @@ impl Manager {
         self.shared.departed(node, orderly, held);
     }
 
-    /// Introduces this member as soon as it knows whether its ring is quorate.
+    /// Introduces this member as soon as it knows whether it is quorate.
     fn greet(&mut self) {
-        let Some(view) = self
-            .view
-            .as_mut()
-            .filter(|view| !view.greeted && self.synchronised)
-        else {
+        let knows = self.synchronised && !self.newcomers.are_awaited();
+        let Some(view) = self.view.as_mut().filter(|view| !view.greeted && knows) else {
             return;
         };
         view.greeted = true;
@@ -392,9 +390,13 @@ impl Manager {
         };
         match message {
             Message::Hello(hello) if hello.view == view.id => {
+                let is_quorate = hello.quorate;
                 view.hellos.insert(from, hello);
                 if view.hellos.len() == view.id.members.len() {
                     self.choose_owner();
+                } else if is_quorate && self.newcomers.are_awaited() {
+                    self.newcomers.on_quorate_member();
+                    self.end_wait_for_newcomers();
                 }
             }
             Message::Snapshot { view: of, state }

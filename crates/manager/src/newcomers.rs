@@ -1,7 +1,10 @@
 //! Delays the gain of quorum until nodes that have just joined the ring could join the managers' group.
 //!
-//! A node that starts votes before its manager is a member, so at first it looks like a corosync node. Without the wait, a lone member
-//! would put its old configuration in force, and start what still runs on that node.
+//! A node that starts votes before its manager is a member, so at first it looks like a corosync node. Without the wait, the members
+//! would put their old configuration in force, and start what still runs on that node.
+//!
+//! A member doesn't introduce itself while it waits: another may have quorum already, and would stop its resources for one without.
+//! That member's introduction ends the wait.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -47,12 +50,20 @@ impl Newcomers {
         self.defers_until.take_if(|until| *until <= now).is_some()
     }
 
-    /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up. Only a lone member waits:
-    /// another may have quorum already, and would stop its resources for a member without.
+    /// Returns true while the ring is quorate and the manager isn't yet.
+    pub(super) fn are_awaited(&self) -> bool {
+        self.until.is_some()
+    }
+
+    /// A member has introduced itself as quorate, so the group has the newest configuration.
+    pub(super) fn on_quorate_member(&mut self) {
+        self.nodes.clear();
+    }
+
+    /// Returns true once, when the wait ends: all newcomers are in the group, or their time is up.
     pub(super) fn is_over(&mut self, now: Instant, group: &[NodeId]) -> bool {
         self.nodes.retain(|node| !group.contains(node));
-        let is_over =
-            |until: &mut Instant| self.nodes.is_empty() || group.len() > 1 || *until <= now;
+        let is_over = |until: &mut Instant| self.nodes.is_empty() || *until <= now;
         let is_over = self.until.take_if(is_over).is_some();
         if is_over {
             self.nodes.clear();

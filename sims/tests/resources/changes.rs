@@ -119,14 +119,16 @@ fn an_isolated_change_never_replaces_an_acknowledged_one() {
 
 /// Both nodes are on the ring, and make it quorate, before their managers have joined the group.
 #[test]
-fn a_lone_node_waits_for_the_managers_of_nodes_that_start() {
-    for lone in 1..=3 {
-        let mut c = settled(3);
-        let others: Vec<u32> = (1..=3).filter(|id| *id != lone).collect();
-        c.isolate(&[lone]);
+fn a_minority_waits_for_the_managers_of_nodes_that_start() {
+    let lone = (1..=3).map(|id| (3, vec![id]));
+    let pairs = [[1, 2], [2, 4], [4, 5]].map(|pair| (5, pair.to_vec()));
+    for (count, stale) in lone.chain(pairs) {
+        let mut c = settled(count);
+        let others: Vec<u32> = (1..=count).filter(|id| !stale.contains(id)).collect();
+        c.isolate(&stale);
         c.until("majority", |c| {
             let manager = c.manager(others[0]);
-            manager.members().len() == 2 && manager.is_quorate()
+            manager.members().len() == others.len() && manager.is_quorate()
         });
         c.change(others[0], configuration(&[], ADDRESS)).unwrap();
         for id in &others {
@@ -136,20 +138,21 @@ fn a_lone_node_waits_for_the_managers_of_nodes_that_start() {
         for id in &others {
             restart(&mut c, *id);
         }
-        c.until("three", Step::is_whole);
-        let text = c.manager(lone).shared().base.text();
-        assert!(text.contains("ClusterIP"), "node {lone} undid the change");
+        c.until("all", Step::is_whole);
+        let text = c.manager(stale[0]).shared().base.text();
+        assert!(text.contains("ClusterIP"), "{stale:?} undid the change");
     }
 }
 
 #[test]
 fn a_change_waits_while_a_voter_may_still_bring_a_manager() {
-    let mut c = started(3, &[2, 3]);
-    c.until_ring_of(&[1, 2, 3]);
-    c.until("settled", |c| c.manager(1).is_settled());
-    c.pass(Duration::from_millis(200));
-    assert!(c.is_quorate(1) && !c.manager(1).is_quorate());
-    assert!(c.change(1, configuration(&[], "")).is_ok());
+    for (count, voters) in [(3, &[2, 3][..]), (5, &[3, 4, 5])] {
+        let mut c = started(count, voters);
+        c.until_ring_of(&(1..=count).collect::<Vec<_>>());
+        c.pass(Duration::from_millis(200));
+        assert!(c.is_quorate(1) && !c.manager(1).is_quorate());
+        assert!(c.change(1, configuration(&[], "")).is_ok(), "{count} nodes");
+    }
 }
 
 #[test]
