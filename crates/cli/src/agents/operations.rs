@@ -9,6 +9,7 @@ use ringwright_node::manager::base_id;
 use ringwright_placement::cib::HistoryEntry;
 
 use super::{CommandResult, configuration, control};
+use crate::text::TIME;
 
 /// Prints a line for each operation of a resource, or of all if `wanted` is empty. Agents only read its last word.
 pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
@@ -55,7 +56,7 @@ fn line(resource: &Resource, node: &str, entry: &HistoryEntry) -> String {
         .and_then(|at| Timestamp::from_second(at).ok());
     let times = changed.map_or_else(String::new, |at| {
         let at = at.to_zoned(TimeZone::system());
-        let (at, took) = (at.strftime("%a %b %e %T %Y"), entry.exec_time.unwrap_or(0));
+        let (at, took) = (at.strftime(TIME), entry.exec_time.unwrap_or(0));
         format!(", last-rc-change='{at}', exec={took}ms")
     });
     let status = match entry.status {

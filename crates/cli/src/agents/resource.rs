@@ -71,13 +71,7 @@ impl Options {
             return operations::list(&self.resource, self.node.as_deref());
         }
         if self.ban {
-            let relocation = Relocation {
-                resource: &self.resource,
-                node: self.node.as_deref(),
-                promoted: false,
-                current_nodes: &[],
-                until: None,
-            };
+            let relocation = Relocation::new(&self.resource, self.node.as_deref());
             let description = configuration().change(|cib| ban(cib, &relocation))?;
             return Ok(if self.quiet {
                 String::new()

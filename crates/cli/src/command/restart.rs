@@ -82,13 +82,7 @@ impl Restart {
         if self.node.is_none() {
             return resource::set_disabled(cib, &self.resource, true);
         }
-        let relocation = Relocation {
-            resource: &self.resource,
-            node: self.node.as_deref(),
-            promoted: false,
-            current_nodes: &[],
-            until: None,
-        };
+        let relocation = Relocation::new(&self.resource, self.node.as_deref());
         resource::ban(cib, &relocation).map(drop)
     }
 

@@ -229,7 +229,18 @@ pub(crate) struct Relocation<'a> {
     pub(crate) until: Option<&'a str>,
 }
 
-impl Relocation<'_> {
+impl<'a> Relocation<'a> {
+    /// Describes a permanent one for all roles.
+    pub(crate) fn new(resource: &'a str, node: Option<&'a str>) -> Self {
+        Self {
+            resource,
+            node,
+            promoted: false,
+            current_nodes: &[],
+            until: None,
+        }
+    }
+
     fn role(&self) -> &'static str {
         if self.promoted { "Promoted" } else { "Started" }
     }

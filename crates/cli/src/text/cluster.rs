@@ -20,7 +20,7 @@ const CAREFUL: Style = AnsiColor::Yellow.on_default();
 const TITLE: Style = Style::new().bold();
 
 /// Time format of corosync's and Pacemaker's tools.
-const TIME: &str = "%a %b %e %H:%M:%S %Y";
+pub(crate) const TIME: &str = "%a %b %e %H:%M:%S %Y";
 
 /// The cluster as one node sees it.
 #[derive(Debug)]
