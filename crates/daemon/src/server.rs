@@ -36,6 +36,9 @@ use crate::{File, groups, peer};
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 const TIME_LIMIT_WHEN_FULL: Duration = Duration::from_secs(1);
 
+/// Time that a reload waits for a ring that is forming. With corosync's default timers, that takes up to 8 s.
+const RING_WAIT: Duration = Duration::from_secs(10);
+
 /// Maximum number of clients waiting to be refused; any others are disconnected without an answer.
 const REFUSED_MAX: usize = 20;
 
@@ -193,8 +196,7 @@ impl Daemon {
     /// ring reloads only its own file, which may be what keeps it out.
     pub(crate) async fn reload(&self) -> Reloaded {
         self.file.check(&self.handle).await?;
-        let in_ring = |node: &ringwright_node::Node| node.engine().is_synchronised();
-        if !self.handle.query(in_ring).await.unwrap_or(false) {
+        if !self.has_ring_soon().await {
             self.file.apply(&self.handle, false).await?;
             return Err(
                 "only this node has reloaded its file: it isn't in a ring with other nodes".into(),
@@ -216,6 +218,16 @@ impl Daemon {
         let more = reloaded.await.map_err(|_| "the node is leaving")??;
         let common = common(self.file.keys());
         results.join(&self.handle, more, &common).await
+    }
+
+    /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in time.
+    async fn has_ring_soon(&self) -> bool {
+        let in_ring = |node: &ringwright_node::Node| node.engine().is_synchronised();
+        let formed = timeout(RING_WAIT, self.handle.until(in_ring));
+        match self.handle.query(in_ring).await {
+            Ok(is_in_ring) => is_in_ring || matches!(formed.await, Ok(Ok(()))),
+            Err(_) => false,
+        }
     }
 
     /// Updates the configuration map with changes of the file and the node.

@@ -14,7 +14,8 @@ use super::Outcome;
 /// Added and removed nodes, timeouts, votes and most other options take effect immediately. Options that need a restart
 /// are listed on one line, after unknown keys. If this node's file is invalid or incompatible, its errors are printed, the exit
 /// status is 1, and nothing changes on any node. If another member can't use its own file, or its file differs, it is named with the
-/// reason, and the exit status is also 1. To reload only this node's file, send SIGHUP to the daemon.
+/// reason, and the exit status is also 1. While a ring is forming, the command waits up to 10 s for it. To reload only this
+/// node's file, send SIGHUP to the daemon.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
