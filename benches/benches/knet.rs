@@ -56,7 +56,9 @@ fn pair(suite: Suite) -> [Knet; 2] {
 }
 
 fn deliver(node: &mut Knet, from: usize, now: Instant, output: &Output) {
-    if let Output::Transmit { link, to, bytes } = output
+    if let Output::Transmit {
+        link, to, bytes, ..
+    } = output
         && to.ip() == IpAddr::from([10, 0, 0, if from == 0 { 2 } else { 1 }])
     {
         let from = [10, 0, 0, if from == 0 { 1 } else { 2 }].into();

@@ -22,7 +22,7 @@ use tokio::task;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use crate::answers::{links, resources, ring};
+use crate::answers::{resources, ring, stats};
 use crate::attributes::{Attributes, Setting};
 use crate::client::{Client, error};
 use crate::conf::POLL_INTERVAL;
@@ -242,7 +242,8 @@ impl Daemon {
     pub(crate) async fn refresh_stats(&self) {
         let runtime = self.handle.query(ringwright_node::Node::cmap_stats).await;
         let mut keys = runtime.unwrap_or_default();
-        keys.extend(links::stats(&self.handle.links().await.unwrap_or_default()));
+        let measured = self.handle.statistics().await.unwrap_or_default();
+        stats::add(&mut keys, self.handle.me(), &measured);
         keys.extend(self.programs.stats());
         self.stats.borrow_mut().refresh(keys);
     }

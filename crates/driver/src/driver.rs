@@ -82,6 +82,8 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     counters: Counters,
     /// Time of the last logged send failure.
     unsent_logged: Option<time::Instant>,
+    /// Number of consecutive batches that couldn't all be sent.
+    failed_sends: u32,
     store: S,
     log: Log,
     /// Control requests received while the ring's state could not be stored.
@@ -210,6 +212,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             is_address_watched: true,
             counters: Counters::default(),
             unsent_logged: None,
+            failed_sends: 0,
             store,
             log: Log::default(),
             delayed: Vec::new(),

@@ -48,6 +48,7 @@ mod resources;
 mod session;
 mod sessions;
 mod socket;
+mod statistics;
 mod store;
 mod udp;
 
@@ -67,12 +68,13 @@ pub use node::{Node, Refused};
 pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
 pub use resources::{Executor, Leadership, NoExecutor};
-pub use ringwright_knet::LinkStatus;
+pub use ringwright_knet::{LinkStats, LinkStatus};
 pub use ringwright_node as sans_io;
 pub use ringwright_node::{GroupName, NodeId, group};
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
 pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};
+pub use statistics::{KnetStatistics, Statistics, Times};
 pub use store::{FileStore, MemoryStore, Store};
 pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 

@@ -8,7 +8,7 @@ use ringwright_node::{Config, LinkHint, NodeId, Target};
 use tokio::sync::watch;
 
 use crate::{
-    Alarm, Batch, Counters, Knet, KnetSocket, LinkStatus, Socket, Transport, Udp, UdpSocket,
+    Alarm, Batch, Counters, Knet, KnetSocket, KnetStatistics, Socket, Transport, Udp, UdpSocket,
 };
 
 /// One of corosync's transports.
@@ -158,10 +158,10 @@ impl Socket for NetworkSocket {
         }
     }
 
-    fn links(&self) -> Vec<LinkStatus> {
+    fn knet(&self) -> Option<KnetStatistics> {
         match self {
-            Self::Udp(socket) => socket.links(),
-            Self::Knet(socket) => socket.links(),
+            Self::Udp(socket) => socket.knet(),
+            Self::Knet(socket) => socket.knet(),
         }
     }
 }

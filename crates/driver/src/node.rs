@@ -17,7 +17,7 @@ use crate::request::{Control, Outbox, SessionRequest};
 use crate::resources;
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
-use crate::{Builder, Counters, Ended, LinkStatus};
+use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
 
 /// Why a node refuses a request.
 #[derive(Clone, Debug)]
@@ -237,8 +237,14 @@ impl Node {
     /// Returns the state of every link to every other node, ascending; none without knet, or while none of the node's addresses is on
     /// this machine.
     pub async fn links(&self) -> Result<Vec<LinkStatus>, Refused> {
+        let knet = self.statistics().await?.knet;
+        Ok(knet.map(|knet| knet.links).unwrap_or_default())
+    }
+
+    /// Returns what the loop and the sockets have measured.
+    pub async fn statistics(&self) -> Result<Statistics, Refused> {
         let (reply, answer) = oneshot::channel();
-        self.request(Control::Links(reply), answer).await
+        self.request(Control::Statistics(reply), answer).await
     }
 
     /// Leaves the cluster cleanly and waits for the end: pending messages are sent first, and the other nodes form their next

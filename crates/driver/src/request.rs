@@ -9,7 +9,7 @@ use ringwright_node::{Config, Input, Node, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Dropped, Mailbox, Member};
-use crate::{Counters, LinkStatus};
+use crate::{Counters, Statistics};
 
 /// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
 /// by then, so a short queue would waste visits on few small messages.
@@ -45,8 +45,8 @@ pub(crate) enum Control {
     Change(Change, ChangeReply),
     /// Returns the number of datagrams dropped or not sent.
     Counters(oneshot::Sender<Counters>),
-    /// Returns the state of every link.
-    Links(oneshot::Sender<Vec<LinkStatus>>),
+    /// Returns what the loop and the socket have measured.
+    Statistics(oneshot::Sender<Statistics>),
     /// Leaves the cluster cleanly.
     Leave,
 }

@@ -4,10 +4,9 @@ use std::collections::VecDeque;
 use std::io;
 
 use bytes::Bytes;
-use ringwright_knet::LinkStatus;
 use ringwright_node::{Config, LinkHint, NodeId, Target};
 
-use crate::Alarm;
+use crate::{Alarm, KnetStatistics};
 
 /// Maximum length of a datagram that a node accepts, in bytes; longer ones are dropped.
 pub const DATAGRAM_MAX: usize = 65536;
@@ -80,9 +79,9 @@ pub trait Socket: Send + 'static {
         Counters::default()
     }
 
-    /// Returns the state of every link to every other node, ascending. Only knet has links; by default, this is empty.
-    fn links(&self) -> Vec<LinkStatus> {
-        Vec::new()
+    /// Returns the states of the links, and their counters. Only knet has links; by default, this is `None`.
+    fn knet(&self) -> Option<KnetStatistics> {
+        None
     }
 }
 

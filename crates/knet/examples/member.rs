@@ -159,7 +159,9 @@ impl Member {
             let mut is_quiet = true;
             while let Some(output) = self.knet.poll_output() {
                 match output {
-                    Output::Transmit { link, to, bytes } => {
+                    Output::Transmit {
+                        link, to, bytes, ..
+                    } => {
                         // A datagram that can't be sent is a lost one.
                         let _ = self.sockets[usize::from(link)].send_to(&bytes, to);
                     }

@@ -6,7 +6,7 @@ use core::net::{IpAddr, SocketAddr};
 use bytes::Bytes;
 use ringwright_totem::{NodeId, Target};
 
-use crate::{Config, ConfigError, Credentials, MESSAGE_LEN_MAX};
+use crate::{Config, ConfigError, Credentials, MESSAGE_LEN_MAX, PacketType};
 
 /// Something that happens to a [`Knet`](crate::Knet).
 #[derive(Debug)]
@@ -48,6 +48,19 @@ pub enum Input<'a> {
         /// The longest IP packet that the host sends there, in bytes (`ee_info` in the socket's error queue).
         mtu: u16,
     },
+    /// This host didn't send datagrams at the first attempt. Only counted.
+    SendTrouble {
+        /// The link of the socket.
+        link: u8,
+        /// The address they were meant for.
+        to: IpAddr,
+        /// Their type, from [`Output::Transmit`].
+        kind: PacketType,
+        /// Number of datagrams that were not sent.
+        errors: u64,
+        /// Number of repeated attempts.
+        retries: u64,
+    },
     /// Nodes, addresses or settings changed. Paths that stay keep their state.
     Reconfigure(Config),
     /// The cluster changes its credentials.
@@ -74,6 +87,8 @@ pub enum Output {
         link: u8,
         /// Destination.
         to: SocketAddr,
+        /// The packet's type, for [`Input::SendTrouble`].
+        kind: PacketType,
         /// The datagram. All copies of a message share their bytes.
         bytes: Bytes,
     },

@@ -99,7 +99,7 @@ pub use inbox::{Inbox, Received};
 pub use knet::{Knet, MESSAGE_LEN_MAX};
 pub use packet::LINKS_MAX;
 pub use seen::SenderState;
-pub use stats::{Latency, LinkStats, LinkStatus, Stats, Traffic, TrafficByType};
+pub use stats::{Latency, LinkStats, LinkStatus, PacketType, Stats, Traffic, TrafficByType};
 
 /// The examples of the README are tests.
 #[cfg(doctest)]

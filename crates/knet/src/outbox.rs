@@ -13,7 +13,7 @@ use crate::crypto::Slots;
 use crate::link::Link;
 use crate::mtu;
 use crate::packet::{Body, Data, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
-use crate::stats::Stats;
+use crate::stats::{PacketType, Stats};
 use crate::{DropReason, Event, Output};
 
 /// Minimum time between two reports of datagrams dropped for the same reason.
@@ -49,8 +49,9 @@ impl Outbox {
 
     /// Encrypts a packet. `patch` may change its bytes before that.
     pub(crate) fn seal(&mut self, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> Bytes {
+        let write = encode(self.me, body, patch);
         self.slots
-            .seal(&mut self.buffer, encode(self.me, body, patch));
+            .seal_each(&mut self.buffer, [write], &mut self.stats);
         self.arena.copy(&self.buffer)
     }
 
@@ -63,15 +64,18 @@ impl Outbox {
         let me = self.me;
         let writes =
             fragments.map(|data| encode(me, Body::Data(data), move |packet| patch(packet, &data)));
-        let len = self.slots.seal_each(&mut self.buffer, writes);
+        let len = self
+            .slots
+            .seal_each(&mut self.buffer, writes, &mut self.stats);
         let datagrams = self.buffer.chunks(len);
         datagrams.map(|datagram| self.arena.copy(datagram))
     }
 
-    pub(crate) fn transmit(&mut self, link: &Link, bytes: Bytes) {
+    pub(crate) fn transmit(&mut self, link: &Link, kind: PacketType, bytes: Bytes) {
         self.outputs.push_back(Output::Transmit {
             link: link.number,
             to: link.address,
+            kind,
             bytes,
         });
     }
@@ -90,13 +94,13 @@ impl Outbox {
         let bytes = self.seal(Body::Ping(ping), |_| ());
         link.ping(now);
         link.stats.sent.ping.add(bytes.len());
-        self.transmit(link, bytes);
+        self.transmit(link, PacketType::Ping, bytes);
     }
 
     pub(crate) fn pong(&mut self, link: &mut Link, ping: Ping) {
         let bytes = self.seal(Body::Pong(ping), |_| ());
         link.stats.sent.pong.add(bytes.len());
-        self.transmit(link, bytes);
+        self.transmit(link, PacketType::Pong, bytes);
     }
 
     /// Sends a packet of the size to try.
@@ -110,13 +114,13 @@ impl Outbox {
         let bytes = self.seal(Body::Probe(probe), |_| ());
         link.path.sent(size);
         link.stats.sent.mtu.add(bytes.len());
-        self.transmit(link, bytes);
+        self.transmit(link, PacketType::Mtu, bytes);
     }
 
     pub(crate) fn reply(&mut self, link: &mut Link, probe: Probe) {
         let bytes = self.seal(Body::Reply(Probe { filler: 0, ..probe }), |_| ());
         link.stats.sent.mtu.add(bytes.len());
-        self.transmit(link, bytes);
+        self.transmit(link, PacketType::Mtu, bytes);
     }
 
     /// Counts a dropped datagram, and reports it unless its reason was reported recently.

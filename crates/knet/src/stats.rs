@@ -14,6 +14,10 @@ pub struct Traffic {
     pub packets: u64,
     /// Their UDP payload in bytes, encryption included.
     pub bytes: u64,
+    /// Datagrams that this host refused to send.
+    pub errors: u64,
+    /// Repeated attempts to send.
+    pub retries: u64,
 }
 
 impl Traffic {
@@ -21,6 +25,19 @@ impl Traffic {
         self.packets += 1;
         self.bytes += bytes as u64;
     }
+}
+
+/// The type of a packet, as it is counted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PacketType {
+    /// A message, a fragment, or what members exchange for detours.
+    Data,
+    /// A ping.
+    Ping,
+    /// A pong.
+    Pong,
+    /// A probe of the path's MTU, or its reply.
+    Mtu,
 }
 
 /// Traffic by type.
@@ -34,6 +51,17 @@ pub struct TrafficByType {
     pub pong: Traffic,
     /// Probes of the path's MTU and their replies.
     pub mtu: Traffic,
+}
+
+impl TrafficByType {
+    pub(crate) fn of(&mut self, kind: PacketType) -> &mut Traffic {
+        match kind {
+            PacketType::Data => &mut self.data,
+            PacketType::Ping => &mut self.ping,
+            PacketType::Pong => &mut self.pong,
+            PacketType::Mtu => &mut self.mtu,
+        }
+    }
 }
 
 /// Times from pings to their pongs.
@@ -113,6 +141,18 @@ pub struct Stats {
     pub resent: u64,
     /// Packets forwarded between other nodes.
     pub forwarded: u64,
+    /// Packets encrypted or signed. One for all nodes counts once.
+    pub encrypted: u64,
+    /// Bytes that this added to them.
+    pub encryption_overhead: u64,
+    /// Packets decrypted or verified.
+    pub decrypted: u64,
+    /// Compressed messages received.
+    pub compressed: u64,
+    /// Their bytes as received.
+    pub compressed_bytes: u64,
+    /// Their bytes after decompression.
+    pub expanded_bytes: u64,
     /// Datagrams dropped, one count for each [`DropReason`](crate::DropReason), in their order.
     pub dropped: [u64; 8],
 }

@@ -144,7 +144,9 @@ impl Network {
     fn collect(&mut self, node: u32) {
         while let Some(output) = self.nodes.get_mut(&node).unwrap().poll_output() {
             match output {
-                Output::Transmit { link, to, bytes } if bytes.len() + HEADERS > 1500 => {
+                Output::Transmit {
+                    link, to, bytes, ..
+                } if bytes.len() + HEADERS > 1500 => {
                     let knet = self.nodes.get_mut(&node).unwrap();
                     let input = Input::TooLong {
                         link,
@@ -153,7 +155,9 @@ impl Network {
                     };
                     knet.handle_input(self.now, input).unwrap();
                 }
-                Output::Transmit { link, to, bytes } => {
+                Output::Transmit {
+                    link, to, bytes, ..
+                } => {
                     let other = self.nodes.keys().find(|&&id| address(id, link) == to);
                     let datagram = Datagram {
                         from: node,

@@ -47,8 +47,8 @@ impl Node {
 
     /// Returns the keys of the `stats` map: the ring's counters.
     ///
-    /// Besides corosync's there are `malformed`, `unlisted` and `implausible`, which add up to `rx_msg_dropped`. Moving
-    /// averages and times since the last token are omitted.
+    /// Besides corosync's there are `malformed`, `unlisted` and `implausible`, which add up to `rx_msg_dropped`. The
+    /// caller adds what needs a clock or a socket.
     #[must_use]
     pub fn cmap_stats(&self) -> Cmap {
         let stats = self.engine().ring().stats();
@@ -56,10 +56,13 @@ impl Node {
             .into_iter()
             .map(|(name, count)| (format!("stats.srp.{name}"), Value::U64(count)))
             .collect();
-        cmap.insert(
-            "stats.srp.continuous_gather".to_string(),
-            Value::U32(stats.continuous_gather),
-        );
+        let gauges = [
+            ("continuous_gather", stats.continuous_gather),
+            ("mtt_rx_token", stats.mtt_rx_token.get()),
+            ("avg_token_workload", stats.avg_token_workload.get()),
+            ("avg_backlog_calc", stats.avg_backlog_calc.get()),
+        ];
+        cmap.extend(gauges.map(|(name, value)| (format!("stats.srp.{name}"), Value::U32(value))));
         cmap
     }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use ringwright_config as conf;
 use ringwright_config::LinkMode;
 use ringwright_knet::packet::{Body, Data, Packet, Ping, Probe};
-use ringwright_knet::{Input, Output};
+use ringwright_knet::{Input, Output, PacketType};
 use ringwright_node::{Instant, NodeId, Target};
 
 /// The interval at which libknet checks its links.
@@ -256,6 +256,12 @@ impl Libknet {
 
     fn transmit(&mut self, index: usize, body: Body<'_>) {
         let link = &self.links[index];
+        let kind = match body {
+            Body::Ping(_) => PacketType::Ping,
+            Body::Pong(_) => PacketType::Pong,
+            Body::Probe(_) | Body::Reply(_) => PacketType::Mtu,
+            _ => PacketType::Data,
+        };
         let mut bytes = Vec::new();
         Packet {
             node: self.me,
@@ -265,6 +271,7 @@ impl Libknet {
         self.outputs.push_back(Output::Transmit {
             link: link.settings.number,
             to: link.address,
+            kind,
             bytes: bytes.into(),
         });
     }

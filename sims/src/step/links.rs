@@ -104,7 +104,9 @@ impl Step {
         links.handle_input(now, input);
         while let Some(output) = self.host(id).links().and_then(Links::poll_output) {
             match output {
-                Output::Transmit { link, to, bytes } => {
+                Output::Transmit {
+                    link, to, bytes, ..
+                } => {
                     let headers = if to.is_ipv6() { 48 } else { 28 };
                     let (to, mtu) = (to.ip(), INTERFACE_MTU);
                     if bytes.len() + headers <= usize::from(mtu) {

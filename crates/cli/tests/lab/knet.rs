@@ -1,5 +1,7 @@
 //! `transport: knet` with encryption and two links: corosync and ringwright in one ring, with failing links and nodes.
 
+use std::collections::BTreeMap;
+
 use crate::client::{bursts_from_all, disturbed_messages, messages_in_the_same_order};
 use crate::faults::assert_refusal_noticed;
 use crate::hosts::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT, address};
@@ -131,6 +133,49 @@ fn all_ciphers_and_hashes_interoperate() {
         lab.assert_healthy();
         lab.hosts().for_each(|host| lab.stop(host, "TERM"));
     }
+}
+
+/// Returns a host's statistics of knet and the ring: their values by name and type.
+fn statistics(lab: &Lab, host: usize) -> BTreeMap<String, u64> {
+    let text = lab.shell(host, "corosync-cmapctl -m stats stats.knet stats.srp");
+    let entries = text.lines().filter_map(|line| line.split_once(" = "));
+    let parse = |(key, value): (&str, &str)| (key.to_owned(), value.parse().unwrap());
+    entries.map(parse).collect()
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn statistics_have_all_keys_of_corosync() {
+    let lab = up("knt", "RC");
+    let totem =
+        format!("{ENCRYPTED}\n knet_compression_model: zlib\n knet_compression_threshold: 1");
+    for host in lab.hosts() {
+        lab.configure(host, &conf(lab.hosts(), &totem));
+    }
+    lab.start_all();
+    lab.until_quorum(&[1, 2], true);
+    lab.hosts().for_each(|host| until_links(&lab, host, 2));
+    let ours = statistics(&lab, 1);
+    let theirs = statistics(&lab, 2).into_keys();
+    // Each has one link to itself, and two to the other.
+    let theirs = theirs.map(|key| key.replace("node1.link1", "node2.link1"));
+    let missing: Vec<_> = theirs.filter(|key| !ours.contains_key(key)).collect();
+    assert!(ours.len() > 100 && missing.is_empty(), "{missing:#?}");
+
+    let grows = |key: &str| {
+        lab.until(key, || (statistics(&lab, 1)[key] > ours[key]).then_some(()));
+    };
+    for counted in ["tx_crypt_byte_overhead", "rx_crypt_packets"] {
+        grows(&format!("stats.knet.handle.{counted} (u64)"));
+    }
+    for work in ["tx_crypt", "rx_crypt", "rx_compress"] {
+        let mean = format!("stats.knet.handle.{work}_time_ave (u64)");
+        assert!(ours[&mean] > 0, "{mean}");
+    }
+    lab.shell(1, "iptables -A OUTPUT -o eth1 -p udp -j DROP");
+    grows("stats.knet.node2.link1.tx_ping_errors (u32)");
+    let errors = "stats.knet.node2.link0.tx_total_errors (u64)";
+    assert_eq!(statistics(&lab, 1)[errors], ours[errors]);
 }
 
 /// The second link uses IPv6. Nodes start in descending order, the paths shrink and lose packets, and one node gets a wrong key.

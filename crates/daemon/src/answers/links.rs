@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringwright::LinkStatus;
 use ringwright_config::{Config, Node};
 use ringwright_control::report::{Link, Neighbour};
-use ringwright_node::{Cmap, CmapValue, NodeId};
+use ringwright_node::NodeId;
 
 /// Returns every other node with all its links, in the nodelist's order. Links without a state are down.
 pub(crate) fn neighbours(config: &Config, me: NodeId, states: &[LinkStatus]) -> Vec<Neighbour> {
@@ -53,58 +53,6 @@ pub(crate) fn address(node: &Node, link: u32) -> String {
         .unwrap_or_default()
 }
 
-/// Returns the keys below `stats.knet`, with corosync's names and units. Counters of encryption, compression and errors are omitted.
-pub(crate) fn stats(states: &[LinkStatus]) -> Cmap {
-    let mut keys = Cmap::new();
-    for state in states {
-        let prefix = format!("stats.knet.node{}.link{}", state.node, state.link);
-        let mut put = |name: &str, value| {
-            keys.insert(format!("{prefix}.{name}"), value);
-        };
-        let latency = &state.stats.latency;
-        put("enabled", CmapValue::U8(1));
-        put("connected", CmapValue::U8(state.is_up.into()));
-        put("mtu", CmapValue::U32(state.payload.into()));
-        put("up_count", count(state.stats.ups));
-        put("down_count", count(state.stats.downs));
-        put("latency_ave", CmapValue::U32(micros(latency.mean)));
-        put("latency_max", CmapValue::U32(micros(latency.max)));
-        put("latency_min", CmapValue::U32(micros(latency.min)));
-        put("latency_samples", CmapValue::U32(latency.samples));
-        for (direction, traffic) in [("rx", &state.stats.received), ("tx", &state.stats.sent)] {
-            let kinds = [
-                ("data", traffic.data),
-                ("ping", traffic.ping),
-                ("pong", traffic.pong),
-                ("pmtu", traffic.mtu),
-            ];
-            let (mut packets, mut bytes) = (0, 0);
-            for (kind, traffic) in kinds {
-                put(
-                    &format!("{direction}_{kind}_packets"),
-                    CmapValue::U64(traffic.packets),
-                );
-                put(
-                    &format!("{direction}_{kind}_bytes"),
-                    CmapValue::U64(traffic.bytes),
-                );
-                packets += traffic.packets;
-                bytes += traffic.bytes;
-            }
-            put(
-                &format!("{direction}_total_packets"),
-                CmapValue::U64(packets),
-            );
-            put(&format!("{direction}_total_bytes"), CmapValue::U64(bytes));
-        }
-    }
-    keys
-}
-
-fn count(number: u64) -> CmapValue {
-    CmapValue::U32(u32::try_from(number).unwrap_or(u32::MAX))
-}
-
-fn micros(time: Duration) -> u32 {
+pub(super) fn micros(time: Duration) -> u32 {
     u32::try_from(time.as_micros()).unwrap_or(u32::MAX)
 }

@@ -3,3 +3,4 @@
 pub(crate) mod links;
 pub(crate) mod resources;
 pub(crate) mod ring;
+pub(crate) mod stats;

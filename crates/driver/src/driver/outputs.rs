@@ -74,9 +74,13 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     async fn send_queued(&mut self) {
         let sent = match &mut self.socket {
             Some(socket) if !self.outgoing.is_empty() => socket.send(&self.outgoing).await,
-            _ => Ok(()),
+            _ => return self.outgoing.clear(),
         };
         self.outgoing.clear();
+        self.failed_sends = match sent {
+            Ok(()) => 0,
+            Err(_) => self.failed_sends.saturating_add(1),
+        };
         if let Err(error) = sent {
             let now = time::Instant::now();
             if self

@@ -9,9 +9,19 @@ use tracing::{debug, info};
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Dropped, Member};
-use crate::{Counters, Ended, Executor, Socket, Store, Transport};
+use crate::{Counters, Ended, Executor, Socket, Statistics, Store, Transport};
 
 impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
+    fn statistics(&self) -> Statistics {
+        let node = self.node.as_ref();
+        let visits = node.and_then(|node| node.engine().ring().visits());
+        Statistics {
+            since_token: visits.map(|visits| self.clock.now().since(visits.accepted)),
+            failed_sends: self.failed_sends,
+            knet: self.socket.as_ref().and_then(Socket::knet),
+        }
+    }
+
     /// Retries requests that the node had no room for, then takes a bounded number of pending ones.
     pub(super) fn take_requests(&mut self) {
         if self.node.is_none() {
@@ -78,9 +88,8 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             Some(Control::Counters(reply)) => {
                 let _ = reply.send(self.counters());
             }
-            Some(Control::Links(reply)) => {
-                let links = self.socket.as_ref().map(Socket::links);
-                let _ = reply.send(links.unwrap_or_default());
+            Some(Control::Statistics(reply)) => {
+                let _ = reply.send(self.statistics());
             }
             Some(Control::Leave) => self.leave()?,
             None => {

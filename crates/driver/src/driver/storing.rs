@@ -32,7 +32,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     () = sleep_until(retry_at) => break,
                     control = self.inbox.control.recv() => match control {
                         Some(Control::Leave) | None => return Err(Ended::Store(Arc::new(why))),
-                        Some(query @ (Control::Query(_) | Control::Counters(_) | Control::Links(_))) => {
+                        Some(query @ (Control::Query(_) | Control::Counters(_) | Control::Statistics(_))) => {
                             self.on_control(Some(query))?;
                         }
                         Some(other) => waiting.push(other),

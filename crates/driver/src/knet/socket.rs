@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_knet::{Event, Input, Knet as Protocol, LinkStatus, Output, Rekey, Slots};
+use ringwright_knet::{Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots};
 use ringwright_node::{Instant, LinkHint, NodeId, Target};
 use tokio::task::yield_now;
 use tokio::time;
@@ -17,7 +17,7 @@ use super::{Knet, log};
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
 use crate::udp::refusals::Report;
-use crate::{Alarm, BATCH_MAX, Batch, Counters, Socket};
+use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket};
 
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
@@ -32,8 +32,12 @@ const FLUSH_BYTES: usize = 56 << 10;
 /// A timer that is later than this may follow a pause of the process: datagrams received meanwhile are then handled first.
 const LATE: Duration = Duration::from_millis(5);
 
-/// The path of a datagram: its link and destination.
-type Path = (u8, SocketAddr);
+/// Number of inputs at the start that are all timed, and the period of samples afterwards: a prime, so that it follows no pattern.
+const TIMED_FIRST: u64 = 1000;
+const TIMED_PERIOD: u64 = 127;
+
+/// The link, destination and type of a datagram.
+type Path = (u8, SocketAddr, PacketType);
 
 /// The sockets of a [`Knet`] transport.
 #[derive(Debug)]
@@ -60,6 +64,9 @@ struct Layer {
     /// Messages for the node.
     arrived: Batch,
     hints: VecDeque<LinkHint>,
+    /// Number of inputs, and the times of some.
+    inputs: u64,
+    measured: KnetStatistics,
 }
 
 /// The kernel's monotonic clock, which survives a restart of this process, so that peers can tell old pings from new ones.
@@ -108,11 +115,23 @@ impl Layer {
     }
 
     fn input_at(&mut self, now: Instant, input: Input<'_>) {
+        self.inputs += 1;
+        let is_timed = self.inputs <= TIMED_FIRST || self.inputs.is_multiple_of(TIMED_PERIOD);
+        let before = is_timed.then(|| (self.protocol.stats(), time::Instant::now()));
         // Only a message to a node that was just removed from the nodelist is refused.
         let _ = self.protocol.handle_input(now, input);
+        if let Some((before, begun)) = before {
+            self.measured
+                .add(begun.elapsed(), &before, &self.protocol.stats());
+        }
         while let Some(output) = self.protocol.poll_output() {
             match output {
-                Output::Transmit { link, to, bytes } => self.outgoing.push(((link, to), bytes)),
+                Output::Transmit {
+                    link,
+                    to,
+                    kind,
+                    bytes,
+                } => self.outgoing.push(((link, to, kind), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
                 Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
                 Output::Event(event) => {
@@ -183,6 +202,8 @@ impl KnetSocket {
                 sent: 0,
                 arrived: Batch::new(),
                 hints: VecDeque::new(),
+                inputs: 0,
+                measured: KnetStatistics::default(),
             },
             ports: Ports::bind(&knet.links.own, knet.addresses.states())?,
             coalescer: Coalescer::default(),
@@ -270,20 +291,37 @@ impl KnetSocket {
         // An earlier call may have been cancelled.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
-        layer.outgoing.sort_by_key(|(path, _)| *path);
-        let mut unreachable = Vec::new();
+        layer
+            .outgoing
+            .sort_by_key(|((link, to, _), _)| (*link, *to));
+        let mut reports = Vec::new();
         let mut rest = &layer.outgoing[..];
-        while let Some(&((link, to), _)) = rest.first() {
+        while let Some(&((link, to, kind), _)) = rest.first() {
             let Some(port) = &mut ports.ends[usize::from(link)].port else {
-                let others = rest.iter().position(|((other, _), _)| *other != link);
+                let others = rest.iter().position(|((other, ..), _)| *other != link);
                 rest = &rest[others.unwrap_or(rest.len())..];
                 continue;
             };
             let Some(run) = coalescer.next_run(&mut rest, port.sender().segments_max()) else {
                 break;
             };
-            match port.send(to, &run).await {
-                Err(failed) if is_unreachable(&failed) => unreachable.push((link, to.ip())),
+            let before = (port.counters.unsent, port.retries);
+            let sent = port.send(to, &run).await;
+            let (errors, retries) = (port.counters.unsent - before.0, port.retries - before.1);
+            let to = to.ip();
+            if errors + retries > 0 {
+                reports.push(Input::SendTrouble {
+                    link,
+                    to,
+                    kind,
+                    errors,
+                    retries,
+                });
+            }
+            match sent {
+                Err(failed) if is_unreachable(&failed) => {
+                    reports.push(Input::Unreachable { link, to });
+                }
                 Err(failed) => {
                     error.get_or_insert(failed);
                 }
@@ -293,8 +331,8 @@ impl KnetSocket {
         }
         layer.outgoing.clear();
         layer.sent = 0;
-        for (link, to) in unreachable {
-            layer.input(Input::Unreachable { link, to });
+        for report in reports {
+            layer.input(report);
         }
     }
 }
@@ -407,7 +445,11 @@ impl Socket for KnetSocket {
         counters
     }
 
-    fn links(&self) -> Vec<LinkStatus> {
-        self.layer.protocol.links().collect()
+    fn knet(&self) -> Option<KnetStatistics> {
+        Some(KnetStatistics {
+            links: self.layer.protocol.links().collect(),
+            counters: self.layer.protocol.stats(),
+            ..self.layer.measured.clone()
+        })
     }
 }

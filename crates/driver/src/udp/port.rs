@@ -50,6 +50,8 @@ pub(crate) struct Port {
     /// True if datagrams must not be fragmented: those too long for the path are dropped and reported.
     is_unfragmented: bool,
     pub(crate) counters: Counters,
+    /// Number of repeated attempts to send.
+    pub(crate) retries: u64,
 }
 
 /// The sending side of a [`Port`], for any thread. The socket stays open as long as this exists.
@@ -133,6 +135,7 @@ impl Port {
             arena: Arena::default(),
             is_unfragmented,
             counters: Counters::default(),
+            retries: 0,
         })
     }
 
@@ -171,7 +174,12 @@ impl Port {
         }
     }
 
-    async fn try_send(&self, to: SocketAddr, contents: &[u8], segment: usize) -> io::Result<()> {
+    async fn try_send(
+        &mut self,
+        to: SocketAddr,
+        contents: &[u8],
+        segment: usize,
+    ) -> io::Result<()> {
         let mut reports = 0;
         loop {
             match self.sender.send(to, contents, segment) {
@@ -181,6 +189,7 @@ impl Port {
                 Err(error) if refusals::is_report(&error) && reports < REPORTS_MAX => reports += 1,
                 done => return done,
             }
+            self.retries += 1;
         }
     }
 

@@ -42,24 +42,28 @@ impl Envelope {
     }
 
     /// Appends a datagram that is not yet encrypted: salt, the packet that `write` appends, padding, and room for the HMAC.
+    /// Returns the number of bytes added to the packet.
     pub(super) fn stage(
         &self,
         salts: &mut Salts,
         buffer: &mut Vec<u8>,
         write: impl FnOnce(&mut Vec<u8>),
-    ) {
+    ) -> usize {
         let has_cipher = self.suite.cipher() != Cipher::None;
         let start = buffer.len();
         if has_cipher {
             buffer.extend_from_slice(&salts.next());
         }
+        let salted = buffer.len();
         write(buffer);
+        let packet_len = buffer.len() - salted;
         if has_cipher {
             let padding = BLOCK_LEN - (buffer.len() - start) % BLOCK_LEN;
             let byte = u8::try_from(padding).expect("at most 16");
             buffer.resize(buffer.len() + padding, byte);
         }
         buffer.resize(buffer.len() + self.suite.hash().tag_len(), 0);
+        buffer.len() - start - packet_len
     }
 
     /// Encrypts and authenticates staged datagrams of `len` bytes each; the last may be shorter.

@@ -8,6 +8,7 @@ use core::ops::Range;
 use super::envelope::Envelope;
 use super::salt::Salts;
 use super::{Cipher, Credentials, Provider, RustCrypto, Suite};
+use crate::stats::Stats;
 
 /// Encrypts packets for sending, and decrypts received datagrams.
 pub struct Slots {
@@ -84,7 +85,7 @@ impl Slots {
 
     /// Replaces the contents of `buffer` by a datagram; `write` appends the packet.
     pub fn seal(&mut self, buffer: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
-        self.seal_each(buffer, [write]);
+        self.seal_each(buffer, [write], &mut Stats::default());
     }
 
     /// As [`Slots::seal`] for the fragments of a message, which is faster than one by one. They have the same length, except that the
@@ -93,11 +94,14 @@ impl Slots {
         &mut self,
         buffer: &mut Vec<u8>,
         writes: impl IntoIterator<Item = impl FnOnce(&mut Vec<u8>)>,
+        stats: &mut Stats,
     ) -> usize {
         buffer.clear();
         let mut len = None;
         for write in writes {
-            self.sending.stage(&mut self.salts, buffer, write);
+            let overhead = self.sending.stage(&mut self.salts, buffer, write);
+            stats.encrypted += u64::from(overhead > 0);
+            stats.encryption_overhead += overhead as u64;
             len.get_or_insert(buffer.len());
         }
         let len = len.unwrap_or(0).max(1);

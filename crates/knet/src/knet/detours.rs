@@ -13,7 +13,7 @@ use super::Knet;
 use crate::host::{Host, Reach};
 use crate::outbox::{Outbox, number};
 use crate::packet::{Body, Data, Detour, Relaying, Route, Routes};
-use crate::{DropReason, Event};
+use crate::{DropReason, Event, PacketType};
 
 /// Maximum number of members that forward a packet.
 const HOPS_MAX: u8 = 8;
@@ -135,7 +135,7 @@ impl Knet {
                 routes,
             };
             let bytes = self.outbox.seal(Body::Routes(routes), |_| ());
-            self.outbox.transmit(up, bytes);
+            self.outbox.transmit(up, PacketType::Data, bytes);
         }
     }
 
@@ -233,7 +233,7 @@ impl Knet {
         let links = host.choose(now, &self.config);
         for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
             link.carry(now, bytes.len());
-            self.outbox.transmit(link, bytes.clone());
+            self.outbox.transmit(link, PacketType::Data, bytes.clone());
         }
         self.wake = self.wake.min(host.next_ping(links, now));
     }

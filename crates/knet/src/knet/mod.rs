@@ -98,6 +98,20 @@ impl Knet {
             Input::Timeout => self.timeout(now),
             Input::Unreachable { link, to } => self.refused(now, link, to),
             Input::TooLong { link, to, mtu } => self.too_long(now, link, to, mtu),
+            Input::SendTrouble {
+                link,
+                to,
+                kind,
+                errors,
+                retries,
+            } => {
+                let mut hosts = self.hosts.iter_mut();
+                if let Some(link) = hosts.find_map(|host| host.link_to(link, to)) {
+                    let traffic = link.stats.sent.of(kind);
+                    traffic.errors = traffic.errors.saturating_add(errors);
+                    traffic.retries = traffic.retries.saturating_add(retries);
+                }
+            }
             Input::Reconfigure(config) => self.reconfigure(now, config)?,
             Input::Rekey(step) => self.rekey(&step)?,
         }

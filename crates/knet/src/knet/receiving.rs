@@ -30,6 +30,7 @@ impl Knet {
             .slots
             .open(bytes)
             .ok_or(DropReason::Credentials)?;
+        self.outbox.stats.decrypted += u64::from(range.len() < len);
         if self.suite() != suite {
             self.measure();
         }
@@ -125,10 +126,19 @@ impl Knet {
 
     /// Handles data that arrived directly or on a detour.
     pub(super) fn data(&mut self, index: usize, data: &Data<'_>) -> Result<(), DropReason> {
-        match self.hosts[index].inbox.take(data)? {
+        let received = self.hosts[index].inbox.take(data)?;
+        let stats = &mut self.outbox.stats;
+        if data.compression != 0 && received != Received::Copy {
+            stats.compressed_bytes += data.payload.len() as u64;
+            if let Received::Message(message) = &received {
+                stats.compressed += 1;
+                stats.expanded_bytes += message.len() as u64;
+            }
+        }
+        match received {
             Received::Message(message) => self.deliver(index, message)?,
             Received::Fragment => {}
-            Received::Copy => self.outbox.stats.duplicates += 1,
+            Received::Copy => stats.duplicates += 1,
         }
         Ok(())
     }

@@ -4,11 +4,11 @@ use bytes::Bytes;
 use ringwright_totem::{Instant, Target};
 
 use super::{Knet, MESSAGE_LEN_MAX, MESSAGE_LEN_MIN, TARGET};
-use crate::Rejected;
 use crate::host::Host;
 use crate::outbox::Outbox;
 use crate::packet::Data;
 use crate::policy::LinkSet;
+use crate::{PacketType, Rejected};
 
 /// Number of messages between two extra pings, by which nodes that receive none of them follow the sequence numbers.
 const EXTRA_PING: u16 = 8191;
@@ -112,7 +112,7 @@ pub(super) fn carry(
 ) {
     for link in host.links.iter_mut().filter(|link| links.has(link.number)) {
         link.carry(now, bytes.len());
-        outbox.transmit(link, bytes.clone());
+        outbox.transmit(link, PacketType::Data, bytes.clone());
     }
     // What also takes a detour now would be stale when the link goes down: a message of an earlier ring breaks the current one.
     let is_detoured = host.detour.is_some() && host.is_silent(now);

@@ -6,7 +6,7 @@ use ringwright_totem::Instant;
 
 use super::Knet;
 use crate::packet::{Body, Packet};
-use crate::{Cause, Event};
+use crate::{Cause, Event, PacketType};
 
 impl Knet {
     pub(super) fn bring_up(&mut self, now: Instant, index: usize, number: u8) {
@@ -49,7 +49,7 @@ impl Knet {
             for link in &mut host.links {
                 if link.number != number && links.has(link.number) {
                     link.carry(now, bytes.len());
-                    self.outbox.transmit(link, bytes.clone());
+                    self.outbox.transmit(link, PacketType::Data, bytes.clone());
                 }
             }
             if is_silent {

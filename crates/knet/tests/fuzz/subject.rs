@@ -73,6 +73,13 @@ fn inputs(mut data: &[u8]) {
             }
             4 if link >= 0x80 => Input::Check(NodeId(which.into())),
             4 => Input::Unreachable { link: link % 2, to },
+            5 if link >= 0x80 => Input::SendTrouble {
+                link: link % 2,
+                to,
+                kind: ringwright_knet::PacketType::Data,
+                errors: u64::MAX,
+                retries: mtu.into(),
+            },
             5 => Input::TooLong {
                 link: link % 2,
                 to,
@@ -100,7 +107,9 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
         assert!(count < OUTPUTS_MAX, "endless outputs");
         match knet.poll_output() {
             None => return,
-            Some(Output::Transmit { link, to, bytes }) => {
+            Some(Output::Transmit {
+                link, to, bytes, ..
+            }) => {
                 let mut reply = bytes.to_vec();
                 let is_question = reply[1] == 0x81 || reply[1] == 0x83 && reply.len() < 1472;
                 if is_question && answers.is_multiple_of(2) {

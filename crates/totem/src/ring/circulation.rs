@@ -94,6 +94,7 @@ impl Circulation {
     fn note_pace(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
         cx.pace.note(cx.now, silence);
+        cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
         if self.short_rests < SHORT_RESTS_MIN {
             let short = (cx.timing.rest() + cx.timing.hold) / 2;
@@ -179,6 +180,7 @@ impl Circulation {
         encapsulated: u8,
     ) -> u32 {
         let waiting = source.backlog();
+        cx.stats.avg_backlog_calc.add(waiting);
         if self.is_quiet(cx) {
             self.flow.settle(&cx.timing, token);
         }
@@ -270,11 +272,17 @@ impl Circulation {
     }
 
     fn send(&mut self, cx: &mut Context, token: &mut Token) {
-        cx.stats.orf_token_tx += 1;
+        self.count_sent(cx);
         token.header.node = cx.me;
         self.hop.sent = cx.token(token);
         self.hop.transmit(cx, self.retransmit_after(cx));
         start_heartbeat(cx);
+    }
+
+    fn count_sent(&self, cx: &mut Context) {
+        cx.stats.orf_token_tx += 1;
+        let kept = cx.now.since(self.accepted);
+        cx.stats.avg_token_workload.add_millis(kept);
     }
 
     /// Resends a token that was lost or not forwarded in time.
@@ -284,7 +292,7 @@ impl Circulation {
 
     /// Releases the held token; the retransmission timer keeps running.
     pub(super) fn release(&mut self, cx: &mut Context) {
-        cx.stats.orf_token_tx += 1;
+        self.count_sent(cx);
         cx.unicast(self.hop.target, self.hop.sent.clone());
         start_heartbeat(cx);
     }

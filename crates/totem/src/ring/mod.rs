@@ -53,7 +53,7 @@ use operational::Operational;
 use recovery::Recovery;
 pub use sequence::RING_SEQ_MAX;
 pub(crate) use sequence::usable;
-pub use stats::Stats;
+pub use stats::{Average, Stats};
 use suspicion::Reason;
 use timers::Timer;
 use timing::Timing;
