@@ -177,7 +177,11 @@ impl Manager {
             .collect();
         self.leases
             .on_ring(now, *ring_id, members, !joined.is_empty());
-        self.newcomers.on_ring(members, &joined);
+        self.newcomers.on_ring(now, members, &joined);
+        if let Some(view) = self.view.as_mut().filter(|_| !joined.is_empty()) {
+            // Members give longer leases again if the new node runs corosync.
+            view.brief.clear();
+        }
         self.joined = joined;
         self.spare_returned();
     }
@@ -186,6 +190,7 @@ impl Manager {
     pub fn on_synchronised(&mut self, now: Instant) {
         self.now = now;
         self.synchronised = true;
+        self.newcomers.on_synchronised(now);
         self.end_wait_for_newcomers();
         if self.is_settled() && self.dc() == Some(self.me) && !self.spared.is_empty() {
             // A corosync node doesn't change the membership, but fencing depends on whether it is online.
@@ -197,8 +202,7 @@ impl Manager {
     pub fn on_quorum(&mut self, now: Instant, quorate: bool) {
         self.now = now;
         self.leases.on_quorum(quorate || self.ignores_quorum());
-        let group = self.members().to_vec();
-        let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(now, quorate, &group);
+        let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(quorate);
         self.set_quorate(is_quorate);
         self.greet();
         if !quorate && self.is_settled() {
@@ -208,13 +212,23 @@ impl Manager {
 
     /// Ends the wait if it is over, and introduces this member if it may.
     pub(super) fn end_wait_for_newcomers(&mut self) {
-        let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
-        if self.synchronised && self.newcomers.is_over(self.now, group) {
-            self.set_quorate(true);
+        if self.synchronised {
+            let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
+            self.newcomers.update(self.now, group);
         }
+        if self.synchronised && !self.newcomers.are_awaited() {
+            self.grant_quorum();
+        }
+        self.lengthen_leases();
         self.greet();
         if self.newcomers.ends_deferral(self.now) && self.is_settled() {
             self.resend_changes();
+        }
+    }
+
+    fn grant_quorum(&mut self) {
+        if self.newcomers.grant_quorum(self.now) {
+            self.set_quorate(true);
         }
     }
 
@@ -316,7 +330,7 @@ impl Manager {
 
     /// Introduces this member as soon as it knows whether it is quorate.
     fn greet(&mut self) {
-        let knows = self.synchronised && !self.newcomers.are_awaited();
+        let knows = self.synchronised && !self.newcomers.withholds_quorum();
         let Some(view) = self.view.as_mut().filter(|view| !view.greeted && knows) else {
             return;
         };
@@ -362,7 +376,7 @@ impl Manager {
             listed: self.listed.clone(),
             secret: self.secret,
             brief: self.own_brief,
-            is_brief: self.brief.is_some(),
+            is_brief: self.brief.is_some() && self.newcomers.is_empty(),
             promises: self.vouching.promises(self.now),
         };
         self.send(&Message::Hello(hello));
@@ -394,9 +408,10 @@ impl Manager {
                 view.hellos.insert(from, hello);
                 if view.hellos.len() == view.id.members.len() {
                     self.choose_owner();
-                } else if is_quorate && self.newcomers.are_awaited() {
-                    self.newcomers.on_quorate_member();
-                    self.end_wait_for_newcomers();
+                } else if is_quorate {
+                    // That member was quorate all along, so it has the newest configuration.
+                    self.grant_quorum();
+                    self.greet();
                 }
             }
             Message::Snapshot { view: of, state }
@@ -595,6 +610,24 @@ impl Manager {
             if let Some(brief) = hello.brief.filter(|_| may || hello.is_brief) {
                 view.brief.insert(*node, brief);
             }
+        }
+    }
+
+    /// Returns to the usual leases beside a node without a manager, which neither vouches nor forms rings as fast. All members must have
+    /// stopped assuming brief ones: they did when this ring was installed, or before they reported the configuration as stored.
+    pub(super) fn lengthen_leases(&mut self) {
+        let has_voter = !self.newcomers.is_empty() && !self.newcomers.are_awaited();
+        let Some(view) = self
+            .view
+            .as_ref()
+            .filter(|_| has_voter && self.synchronised)
+        else {
+            return;
+        };
+        let base = &self.shared.base;
+        let is_known = view.is_stored((base.term(), base.version().configured()));
+        if is_known && view.is_quorate() && !view.brief.contains_key(&self.me) {
+            self.brief = None;
         }
     }
 

@@ -68,6 +68,7 @@ impl Manager {
                 self.leases.on_option(self.now, before, lease);
             }
             self.lease_before = Some(now);
+            self.lengthen_leases();
         }
         for (id, version) in stored {
             self.answer(id, Ok(version));

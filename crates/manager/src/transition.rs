@@ -552,6 +552,11 @@ impl Manager {
             Operation::Start | Operation::MigrateFrom
         );
         let Some(lease) = self.hold_lease().filter(|_| acquires && job.leased) else {
+            // The plan takes a node without a manager for one that runs nothing.
+            let may_double = acquires || job.action.operation == Operation::Promote;
+            if may_double && self.newcomers.are_awaited() {
+                return Gate::Shut;
+            }
             return Gate::Open { lease: None };
         };
         // The plan treats a member that is to be fenced as stopped, but it holds its resources until it is off.

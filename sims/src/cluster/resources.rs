@@ -94,6 +94,13 @@ impl Cluster<Step> {
         self.world.environment_mut()
     }
 
+    /// Lets a node only vote from its next start on, as if its host had changed to corosync.
+    pub fn remove_manager(&mut self, node: u32) -> &mut Self {
+        self.settings.managers.remove(&NodeId(node));
+        self.world.remove_manager(NodeId(node));
+        self
+    }
+
     /// Removes everything that a machine holds, as an operator might by mistake. Its node isn't notified.
     pub fn remove_resources(&mut self, from: u32) -> &mut Self {
         self.world

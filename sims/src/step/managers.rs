@@ -81,6 +81,11 @@ impl Step {
         &mut self.resources.environment
     }
 
+    /// Lets a node run without a resource manager from its next start on.
+    pub(crate) fn remove_manager(&mut self, node: NodeId) {
+        self.settings.managers.remove(&node);
+    }
+
     /// Passes a request with a new id to a node's resource manager, and returns the id.
     pub(crate) fn request(
         &mut self,

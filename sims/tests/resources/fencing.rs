@@ -576,6 +576,20 @@ fn a_node_never_seen_gets_time_to_start() {
 }
 
 #[test]
+fn a_node_never_seen_is_probed_before_its_service_starts_elsewhere() {
+    let mut c = running(&device("p1", &[]));
+    for id in 1..=3 {
+        c.crash(id);
+    }
+    start(&mut c, 2);
+    start(&mut c, 3);
+    c.pass(Duration::from_secs(3));
+    start(&mut c, 1);
+    let is_doubled = |c: &Step| c.holders("web") != [1];
+    assert!(!c.within(Duration::from_secs(10), is_doubled));
+}
+
+#[test]
 fn a_node_without_a_manager_isnt_fenced() {
     let mut c = started(3, &[3]);
     c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());

@@ -90,6 +90,21 @@ fn a_paused_member_costs_no_knet_node_its_lease() {
 }
 
 #[test]
+fn leases_are_brief_only_while_all_nodes_have_a_manager() {
+    let mut c = running();
+    let brief = c.manager(1).hold_lease();
+    c.leave(3).pass(Duration::from_secs(5));
+    assert_eq!(c.manager(1).hold_lease(), brief);
+    c.remove_manager(3);
+    start(&mut c, 3);
+    c.until("longer", |c| c.manager(1).hold_lease() > brief);
+    // Node 2 must not assume a brief lease again, which storing a change used to cause.
+    c.change(2, configuration(&[], ADDRESS)).unwrap();
+    c.pass(Duration::from_secs(10)).isolate(&[1]);
+    c.until("moved", |c| c.holders("ClusterIP") == [2]);
+}
+
+#[test]
 fn a_restarted_process_keeps_its_address() {
     let mut c = running();
     c.crash(1);
