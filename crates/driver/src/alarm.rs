@@ -69,7 +69,7 @@ mod kernel {
         descriptor: AsyncFd<Descriptor>,
         /// Start of the first interval.
         origin: Instant,
-        /// The deadline the timer is set to, unless it has already fired.
+        /// The end of the interval that the timer is set to, unless it has already fired.
         set: Option<Instant>,
     }
 
@@ -90,8 +90,10 @@ mod kernel {
         }
 
         pub(super) async fn until(&mut self, deadline: Instant) -> io::Result<()> {
-            if self.set != Some(deadline) {
-                self.set(deadline)?;
+            // Each visit of the token moves the deadline, mostly within its interval. Setting the timer costs a fifth of a visit.
+            let end = self.end_of_interval(deadline);
+            if self.set != Some(end) {
+                self.set(end)?;
             }
             while Instant::now() < deadline {
                 self.descriptor.readable().await?.clear_ready();
@@ -100,12 +102,14 @@ mod kernel {
             Ok(())
         }
 
-        fn set(&mut self, deadline: Instant) -> io::Result<()> {
+        fn end_of_interval(&self, deadline: Instant) -> Instant {
             let since = deadline.saturating_duration_since(self.origin).as_nanos();
             let late = (GRANULARITY - since % GRANULARITY) % GRANULARITY;
-            let late =
-                Duration::from_nanos(u64::try_from(late).expect("less than the granularity"));
-            let wait = (deadline + late).saturating_duration_since(Instant::now());
+            deadline + Duration::from_nanos(u64::try_from(late).expect("less than the granularity"))
+        }
+
+        fn set(&mut self, deadline: Instant) -> io::Result<()> {
+            let wait = deadline.saturating_duration_since(Instant::now());
             // A zero duration would disarm the timer.
             let wait = TimeSpec::from_duration(wait.max(Duration::from_nanos(1)));
             self.descriptor

@@ -421,9 +421,24 @@ fn pacemaker_runs_an_address_and_survives_the_daemon() {
     lab.start(1);
     until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
     use_pcs_and_crm(&lab);
-    // The last host changes to ringwright; `matrix` changes all, in both directions.
-    replace_daemon(&lab, 3, &ringwright_node());
     lab.assert_healthy();
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn a_running_cluster_migrates_from_corosync_and_back() {
+    let lab = Lab::up("change", "CCC");
+    lab.start_all();
+    lab.until_quorum(&[1, 2, 3], true);
+    lab.hosts().for_each(|host| start_pacemaker(&lab, host));
+    until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
+    let ours = ringwright_node();
+    for daemon in [&ours[..], &["corosync", "-f"]] {
+        for host in lab.hosts() {
+            replace_daemon(&lab, host, daemon);
+            until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
+        }
+    }
 }
 
 /// More cases, only run by `cargo xtask lab`.
@@ -480,22 +495,5 @@ mod matrix {
         ours("cib replace /run/cib.xml");
         until_address(true);
         assert_eq!(ours("resource config"), resources);
-    }
-
-    #[test]
-    #[ignore = "needs root and network namespaces"]
-    fn a_running_cluster_migrates_from_corosync_and_back() {
-        let lab = Lab::up("change", "CCC");
-        lab.start_all();
-        lab.until_quorum(&[1, 2, 3], true);
-        lab.hosts().for_each(|host| start_pacemaker(&lab, host));
-        until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
-        let ours = ringwright_node();
-        for daemon in [&ours[..], &["corosync", "-f"]] {
-            for host in lab.hosts() {
-                replace_daemon(&lab, host, daemon);
-                until_placed(&lab, 1, 1, "Online: [ n1 n2 n3 ]");
-            }
-        }
     }
 }
