@@ -5,6 +5,7 @@ mod resources;
 
 use std::fmt::Display;
 
+use ringwright_node::group::PartialKind;
 use ringwright_node::ring::Configuration;
 use ringwright_node::{Event, ring};
 use tokio::time::Instant;
@@ -115,6 +116,9 @@ fn style(event: &Event) -> Option<Style> {
         Event::QuorumNotice(notice) => Style::new(Level::WARN, format!("{notice:?}"), CHANGE / 4),
         Event::ConfigTooOld { .. } | Event::Killed { .. } => Style::always(Level::ERROR),
         Event::Reload { .. } => Style::new(Level::INFO, "reload", CHANGE),
+        Event::Part { part, .. } if part.kind == PartialKind::First => {
+            Style::new(Level::WARN, "long message", REPEATABLE)
+        }
         Event::Undeliverable { from, .. } => {
             Style::new(Level::WARN, format!("undeliverable {from}"), REPEATABLE)
         }

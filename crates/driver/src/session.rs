@@ -65,7 +65,8 @@ impl GroupSender {
         }
     }
 
-    /// Sends a part of a message of up to 16 MiB. The other parts must follow without other messages of this process in between.
+    /// Sends a part of a message; sessions get those of up to 16 MiB. The other parts must follow without other messages of this process
+    /// in between.
     pub async fn send_part(&self, part: Part) -> Result<(), SendError> {
         consume_budget().await;
         match self.try_send(Payload::Part(part))? {

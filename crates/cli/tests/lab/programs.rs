@@ -180,6 +180,18 @@ fn tools_and_libraries_get_corosync_answers() {
     }
 }
 
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn a_program_that_sends_without_reading_never_hangs() {
+    let program = compile("bulk");
+    let lab = Lab::up("bulk", "RR");
+    lab.start_all();
+    lab.until_quorum(&[1, 2], true);
+    let output = lab.exec(1, &["timeout", "120", program.to_str().unwrap()]);
+    assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
+    std::fs::remove_file(program).unwrap();
+}
+
 /// A quorum device on host 3 that has a vote for all nodes but one.
 const LAST_MAN: &str = " device {\n  model: net\n  net {\n   host: 192.168.56.4\n   algorithm: lms\n   tls: off\n  }\n }\n";
 /// A quorum device for two nodes, on host 3.

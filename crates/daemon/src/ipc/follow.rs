@@ -55,6 +55,9 @@ async fn handle_batch(
     for event in events {
         match event {
             NodeEvent::Group(event) => hub.groups.deliver(&event, &hub.view),
+            NodeEvent::Node(Event::Part { group, from, part }) => {
+                hub.groups.deliver_part(&group, from, &part);
+            }
             NodeEvent::Node(event) => {
                 is_map_stale |= !matches!(event, Event::Ring(_) | Event::Undeliverable { .. });
                 hub.on_event(event, progress).await;

@@ -4,9 +4,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
+use ringwright_ipc::Message;
 use ringwright_ipc::message::cpg;
 use ringwright_node::GroupName;
-use ringwright_node::group::{Event, Process as Member, Reason};
+use ringwright_node::group::{Event, Part, Process as Member, Reason};
 
 use super::outbox::Outbox;
 use super::view::View;
@@ -47,13 +48,7 @@ impl Groups {
         };
         match event {
             Event::Message { from, payload, .. } => {
-                for message in cpg::deliver(group, *from, payload) {
-                    for process in processes {
-                        if process.state.get() == State::Joined {
-                            process.outbox.push(message.clone());
-                        }
-                    }
-                }
+                push(processes, cpg::deliver(group, *from, payload));
             }
             Event::Membership {
                 members,
@@ -65,6 +60,13 @@ impl Groups {
                     process.notify_members(group, members, joined, left, view);
                 }
             }
+        }
+    }
+
+    /// Passes on a part of a message that is too long to be reassembled here.
+    pub(super) fn deliver_part(&self, group: &GroupName, from: Member, part: &Part) {
+        if let Some(processes) = self.processes.borrow().get(group) {
+            push(processes, cpg::deliver_part(group, from, part));
         }
     }
 
@@ -113,6 +115,16 @@ impl Groups {
                 processes.remove(group);
             }
         }
+    }
+}
+
+/// Queues events for the processes that have joined.
+fn push(processes: &[Rc<Process>], events: impl Iterator<Item = Message>) {
+    for event in events {
+        let joined = processes
+            .iter()
+            .filter(|it| it.state.get() == State::Joined);
+        joined.for_each(|process| process.outbox.push(event.clone()));
     }
 }
 

@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use ringwright_ipc::{Events, Message};
 use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 /// Shortest and longest pause between attempts to send to a program whose ring is full, since programs don't signal reads.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
+
+/// Time for which the requests of a program that reads no events are delayed. It may be waiting for the response to a later one.
+const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// Queues events for a program and sends them.
 #[derive(Debug)]
@@ -18,6 +21,8 @@ pub(super) struct Outbox {
     events: RefCell<Events>,
     has_events: Notify,
     has_sent: Notify,
+    /// True if the program has read no event for [`STALL_MAX`], and none since.
+    is_stalled: Cell<bool>,
     /// True if the connection must end, because the program would miss events.
     is_closed: Cell<bool>,
 }
@@ -28,6 +33,7 @@ impl Outbox {
             events: RefCell::new(events),
             has_events: Notify::new(),
             has_sent: Notify::new(),
+            is_stalled: Cell::new(false),
             is_closed: Cell::new(false),
         }
     }
@@ -55,13 +61,27 @@ impl Outbox {
 
     /// Sends queued events while there is room; returns true if none is left.
     pub(super) fn flush(&self) -> io::Result<bool> {
-        self.events.borrow_mut().flush()
+        let mut events = self.events.borrow_mut();
+        let before = events.waiting();
+        let flushed = events.flush();
+        if events.waiting() < before {
+            self.is_stalled.set(false);
+            self.has_sent.notify_one();
+        }
+        flushed
     }
 
-    /// Waits until the program has read most of its events. A program that sends faster than it reads would lose its connection.
+    /// Returns true if the program has many unread events.
+    pub(super) fn is_behind(&self) -> bool {
+        self.events.borrow().is_behind()
+    }
+
+    /// Waits until the program has read most of its events, as long as it reads any. A program that sends faster than it reads would
+    /// lose its connection.
     pub(super) async fn wait_for_reader(&self) {
-        while self.events.borrow().is_behind() && !self.is_closed.get() {
-            self.has_sent.notified().await;
+        while self.is_behind() && !self.is_stalled.get() {
+            let sent = Box::pin(timeout(STALL_MAX, self.has_sent.notified()));
+            self.is_stalled.set(sent.await.is_err());
         }
     }
 
@@ -71,10 +91,13 @@ impl Outbox {
             self.has_events.notified().await;
             let (mut pause, mut before) = (PAUSES.0, usize::MAX);
             while !self.flush()? && !self.is_closed.get() {
-                self.has_sent.notify_one();
                 let blocked = self.events.borrow().blocked();
                 if let Some(blocked) = blocked {
-                    blocked.writable().await?;
+                    tokio::select! {
+                        writable = blocked.writable() => writable?,
+                        // The queue may have overflowed.
+                        () = self.has_events.notified() => {}
+                    }
                     continue;
                 }
                 let waiting = self.events.borrow().waiting();
@@ -86,9 +109,11 @@ impl Outbox {
                 };
                 sleep(pause).await;
             }
-            self.has_sent.notify_one();
             if self.is_closed.get() {
-                return Err(io::Error::other("the program doesn't read its events"));
+                return Err(io::Error::new(
+                    io::ErrorKind::QuotaExceeded,
+                    "it doesn't read its events",
+                ));
             }
         }
     }

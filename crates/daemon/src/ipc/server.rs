@@ -100,7 +100,11 @@ impl Hub {
                     Err(ended) = answer(session, requests, &outbox, &connected.program) => ended,
                     Err(ended) = outbox.run() => ended,
                 };
-                debug!("{name}: process {pid}: {ended}");
+                if ended.kind() == io::ErrorKind::QuotaExceeded {
+                    warn!("{name}: process {pid} is disconnected: {ended}");
+                } else {
+                    debug!("{name}: process {pid}: {ended}");
+                }
             }
             Err(error) => warn!("{name}: process {pid} can't be served: {error}"),
         }

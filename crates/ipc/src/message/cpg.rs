@@ -253,29 +253,57 @@ pub fn changed(
 
 /// Returns the events for a message: one, or several for a message of more than 1 MiB.
 pub fn deliver(group: &GroupName, from: Process, payload: &Bytes) -> impl Iterator<Item = Message> {
-    let parts = payload.len().div_ceil(PAYLOAD_MAX).max(1);
-    let message = move |part: usize| {
-        if parts == 1 {
-            return Message::with_body(5, Code::Ok, 184, payload.clone(), |w| {
-                put_name(w, group).count(payload.len()).zeros(4);
-                w.padded_u32(from.node.0).padded_u32(from.pid);
-            });
-        }
-        let end = payload.len().min((part + 1) * PAYLOAD_MAX);
-        let data = payload.slice(part * PAYLOAD_MAX..end);
-        let kind = match part {
-            0 => PartialKind::First,
-            _ if part + 1 == parts => PartialKind::Last,
+    let is_whole = payload.len() <= PAYLOAD_MAX;
+    let whole = is_whole.then(|| {
+        Message::with_body(5, Code::Ok, 184, payload.clone(), |w| {
+            put_name(w, group).count(payload.len()).zeros(4);
+            w.padded_u32(from.node.0).padded_u32(from.pid);
+        })
+    });
+    let ends = (PartialKind::First, PartialKind::Last);
+    let parts = (!is_whole).then(|| parts(group, from, payload.len(), ends, payload));
+    whole.into_iter().chain(parts.into_iter().flatten())
+}
+
+/// Returns the events for a part of a message, which the client reassembles.
+pub fn deliver_part(
+    group: &GroupName,
+    from: Process,
+    part: &Part,
+) -> impl Iterator<Item = Message> {
+    parts(
+        group,
+        from,
+        part.total as usize,
+        (part.kind, part.kind),
+        &part.payload,
+    )
+}
+
+/// Splits some data of a message of `total` bytes. `ends` tells whether they begin the message, and whether they end it.
+fn parts(
+    group: &GroupName,
+    from: Process,
+    total: usize,
+    ends: (PartialKind, PartialKind),
+    data: &Bytes,
+) -> impl Iterator<Item = Message> {
+    let count = data.len().div_ceil(PAYLOAD_MAX).max(1);
+    (0..count).map(move |index| {
+        let end = data.len().min((index + 1) * PAYLOAD_MAX);
+        let data = data.slice(index * PAYLOAD_MAX..end);
+        let kind = match ends {
+            (PartialKind::First, _) if index == 0 => PartialKind::First,
+            (_, PartialKind::Last) if index + 1 == count => PartialKind::Last,
             _ => PartialKind::Continued,
         };
         Message::with_body(17, Code::Ok, 200, data.clone(), |w| {
-            put_name(w, group).count(payload.len()).zeros(4);
+            put_name(w, group).count(total).zeros(4);
             w.count(data.len()).zeros(4);
             w.padded_u32(from.node.0).padded_u32(from.pid);
             w.padded_u32(kind.number());
         })
-    };
-    (0..parts).map(message)
+    })
 }
 
 /// Returns the event for a new ring.

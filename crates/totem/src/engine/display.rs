@@ -64,8 +64,16 @@ impl fmt::Display for Event {
                 "config_version {own} is older than the cluster's {highest}: update the configuration; leaving"
             ),
             Self::Killed { by, reason } => {
-                write!(f, "killed by node {by} ({reason:?}); leaving")
+                // corosync's tool includes the terminating zero.
+                let reason = reason.as_bytes();
+                let reason = reason.strip_suffix(&[0]).unwrap_or(reason).escape_ascii();
+                write!(f, "killed by node {by} (\"{reason}\"); leaving")
             }
+            Self::Part { group, from, part } => write!(
+                f,
+                "process {from} sends {} bytes to group {group}: above 16 MiB, only programs that use libcpg get a message",
+                part.total
+            ),
             Self::Undeliverable { from, error } => {
                 write!(f, "dropped a message from node {from}: {error}")
             }

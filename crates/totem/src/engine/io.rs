@@ -282,6 +282,15 @@ pub enum Event {
         /// The reason given.
         reason: cfg::KillReason,
     },
+    /// A part of a group's message of more than 16 MiB, which isn't reassembled. The daemon passes it on to programs that use libcpg.
+    Part {
+        /// The group.
+        group: GroupName,
+        /// The sender.
+        from: group::Process,
+        /// The part.
+        part: Box<group::Part>,
+    },
     /// A packet or message from a member was dropped.
     Undeliverable {
         /// The member.

@@ -14,7 +14,9 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use crate::group::{self, Groups, Part, QUEUE_BYTES_MAX, Reassembly, SendQueue, Undeliverable};
+use crate::group::{
+    self, Groups, PARTIAL_MAX, Part, QUEUE_BYTES_MAX, Reassembly, SendQueue, Undeliverable,
+};
 use crate::quorum::Votequorum;
 pub use crate::ring::Target;
 use crate::ring::{self, Configuration, PhaseName, Ring, RingConfig};
@@ -542,6 +544,30 @@ impl Engine {
         match message {
             Message::ServiceBuild { ring, services } => self.sync.on_build(from, ring, &services),
             Message::Barrier { ring } => self.sync.on_barrier(from, ring),
+            Message::Cpg(cpg::Message::Partial {
+                group,
+                pid,
+                kind,
+                msglen: total,
+                payload,
+                ..
+            }) if total as usize > PARTIAL_MAX => {
+                let (from, part) = (
+                    group::Process { node: from, pid },
+                    Part {
+                        total,
+                        kind,
+                        payload,
+                    },
+                );
+                if let Some(group) = self.groups.accept(&group, from).cloned() {
+                    self.event(Event::Part {
+                        group,
+                        from,
+                        part: Box::new(part),
+                    });
+                }
+            }
             Message::Cpg(message) => {
                 self.groups.on_message(from, message);
                 self.take_group_events();

@@ -15,7 +15,7 @@ const PROCESSES_MAX: usize = 4096;
 /// Maximum number of memberships of all nodes together; further joins are dropped.
 const MEMBERSHIPS_MAX: usize = 1 << 16;
 /// Maximum size of a message reassembled from partial ones, in bytes.
-const PARTIAL_MAX: usize = 16 << 20;
+pub(crate) const PARTIAL_MAX: usize = 16 << 20;
 
 /// A process of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,7 +58,8 @@ pub enum Event {
     },
 }
 
-/// A part of a message that is too long to be sent at once. Members get the whole message, of up to 16 MiB.
+/// A part of a message that is too long to be sent at once. Members get the whole message if it has up to 16 MiB, and
+/// otherwise an [`Event::Part`](crate::Event::Part) for each part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Part {
