@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ringwright::Node;
 use ringwright_config::Config;
+use ringwright_ipc::Code;
 use ringwright_node::quorum::Options;
 use ringwright_node::{CmapValue, Event, Node as Core, NodeId, QuorumCall};
 use tokio::signal::unix::Signal;
@@ -89,6 +90,16 @@ async fn apply(daemon: &Daemon, on_all: bool) -> Result<Applied, String> {
     mark(1);
     let applied = daemon.file.apply(&daemon.handle, on_all).await;
     daemon.refresh_map().await;
+    let status = if applied.is_ok() {
+        Code::Ok
+    } else {
+        Code::InvalidParam
+    };
+    let status = CmapValue::I32(status as i32);
+    daemon
+        .map
+        .borrow_mut()
+        .put("config.reload_status", Some(&status));
     mark(0);
     applied
 }

@@ -182,7 +182,10 @@ impl Link {
         self.is_resent = false;
         self.ponged = now;
         self.pongs = self.pongs.saturating_add(1);
-        self.stats.latency.add(latency, self.timing.ping_precision);
+        // Pings that waited for the path to return say nothing about its latency.
+        if self.is_up || self.stats.ups == 0 {
+            self.stats.latency.add(latency, self.timing.ping_precision);
+        }
         Some(latency)
     }
 

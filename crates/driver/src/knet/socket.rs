@@ -322,10 +322,11 @@ impl KnetSocket {
                 Err(failed) if is_unreachable(&failed) => {
                     reports.push(Input::Unreachable { link, to });
                 }
-                Err(failed) => {
+                Err(failed) if kind == PacketType::Data => {
                     error.get_or_insert(failed);
                 }
-                Ok(()) => {}
+                // Without pings, a link goes down, which is logged.
+                _ => {}
             }
             layer.sent = layer.outgoing.len() - rest.len();
         }
