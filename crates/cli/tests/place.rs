@@ -216,6 +216,14 @@ fn remedies_reach_the_resources_that_it_waits_for() {
         "{out}"
     );
 
+    let all = promotable(&[order, with, ban].concat());
+    let (_, out, _) = place_in(&directory(), &["--why", "db-clone", "-"], all.as_bytes());
+    assert!(out.starts_with("db-clone will not be promoted\n"), "{out}");
+    assert!(
+        out.contains(", pingd is not set\n  constraints on the promotion: l\n"),
+        "{out}"
+    );
+
     let plain = promotable(order).replace("value='true'", "value='false'");
     let out = output(&[], &plain);
     assert!(out.contains("db-clone is not a promotable clone"), "{out}");

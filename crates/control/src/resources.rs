@@ -104,11 +104,13 @@ pub struct ClusterNode {
 }
 
 impl ClusterNode {
-    /// Returns the transient attributes, except those that record failures.
+    /// Returns the transient attributes, except deleted ones and those that record failures.
     pub fn attributes_without_failures(&self) -> impl Iterator<Item = (&String, &String)> {
         let all = self.attributes.iter();
-        all.filter(|(name, _)| {
-            !name.starts_with("fail-count-") && !name.starts_with("last-failure-")
+        all.filter(|(name, value)| {
+            !value.is_empty()
+                && !name.starts_with("fail-count-")
+                && !name.starts_with("last-failure-")
         })
     }
 }

@@ -96,7 +96,7 @@ pub use primitive::{agent_of, base_id};
 pub use shared::{ClusterSecret, SharedState};
 pub use status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfenced};
 pub use stored_cib::{CibVersion, ConfigMark, Damaged, StoredCib};
-pub use unplugged::UNPLUGGED;
+pub use unplugged::{UNPLUGGED, UNPLUGGED_BAN};
 pub use vouch::datagram_name;
 
 use lease::{Leases, OwnLease};

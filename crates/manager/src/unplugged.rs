@@ -12,6 +12,7 @@ use core::net::IpAddr;
 use ringwright_placement::cib::{Cib, Constraint, Location, Primitive};
 use ringwright_placement::{INFINITY, Options, Placement, Role, Verb, place};
 
+use super::Manager;
 use super::owners::floating;
 use super::primitive::{base_id, primitives, value};
 use super::shared::SharedState;
@@ -19,6 +20,9 @@ use super::status::{NodeStatus, Presence};
 
 /// The node attribute with the names and networks of interfaces that are down or unplugged: `eth1 10.0.0.2/24`.
 pub const UNPLUGGED: &str = "unplugged-interfaces";
+
+/// The beginning of the ids of constraints that keep addresses off such interfaces.
+pub const UNPLUGGED_BAN: &str = "ringwright-unplugged-";
 
 /// Returns true if an address belongs on a broken interface of a node.
 fn is_unplugged(status: &NodeStatus, cib: &Cib, primitive: &Primitive) -> bool {
@@ -105,8 +109,7 @@ pub(super) fn place_without(
 
 pub(super) fn ban((id, node): &(&str, &str)) -> Constraint {
     let mut ban = Location::new(id, node, -INFINITY);
-    ban.attrs
-        .set("id", &format!("ringwright-unplugged-{id}-{node}"));
+    ban.attrs.set("id", &format!("{UNPLUGGED_BAN}{id}-{node}"));
     Constraint::Location(ban)
 }
 
@@ -147,6 +150,24 @@ fn lost<'a>(one: &'a Placement, other: &Placement) -> BTreeSet<&'a str> {
         .filter(is_less)
         .map(|((id, _), _)| *id)
         .collect()
+}
+
+impl Manager {
+    /// Returns [`Manager::cib_to_show`] with the bans that keep addresses off broken interfaces. Their ids begin with [`UNPLUGGED_BAN`].
+    #[must_use]
+    pub fn cib_to_place(&self) -> Cib {
+        let cib = self.cib_to_show();
+        if unplugged(&self.shared, &cib).is_empty() {
+            return cib;
+        }
+        let options = Options {
+            now: i64::try_from(self.shared.now).ok(),
+            ..Options::default()
+        };
+        let placed = place(&cib, &options).ok();
+        let banned = placed.and_then(|placed| place_without(&self.shared, &cib, &placed, &options));
+        banned.map_or(cib, |(banned, _)| banned)
+    }
 }
 
 /// Warnings of addresses that a node can't serve.

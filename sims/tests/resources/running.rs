@@ -421,6 +421,8 @@ fn an_address_leaves_an_unplugged_interface() {
     });
     unplug(&mut c, 1, Some("192.168.56.2/24 eth1"));
     c.until("moved", |c| c.holders("ClusterIP") == [2] && c.is_settled());
+    let shown = c.manager(1).cib_to_place().to_xml();
+    assert!(shown.contains("ringwright-unplugged-ClusterIP-node1"));
     let warnings = c.manager(1).warnings();
     assert!(
         warnings

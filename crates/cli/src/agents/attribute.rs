@@ -7,6 +7,8 @@ use std::time::Duration;
 use clap::Parser;
 use ringwright_control::Request;
 use ringwright_control::resources::Change;
+use ringwright_placement::cib::parse_score;
+use ringwright_placement::{INFINITY, Score};
 
 use super::{CommandError, CommandResult, configuration, control, find, nodes, status};
 use crate::edit::node::Values;
@@ -139,10 +141,12 @@ impl Attribute {
             let value = node.attributes.get(name).filter(|value| !value.is_empty());
             return self.formatted("status", name, value.cloned());
         }
+        let current = node.attributes.get(name).map_or("", String::as_str);
+        let value = self.update.as_ref().map(|value| expand(value, current));
         control().ask::<String>(&Request::Change(Change::Attribute {
             node: node.name,
             name: name.to_owned(),
-            value: self.update.clone(),
+            value,
             private: false,
             delay_ms: None,
         }))?;
@@ -303,7 +307,7 @@ impl Updater {
             stored.cloned().unwrap_or_default()
         };
         let value = match value {
-            Some(value) => value.clone(),
+            Some(value) => expand(value, &current()),
             None if self.delete => String::new(),
             None if self.update_delay => current(),
             None => return self.formatted(&nodes.nodes, &node.name),
@@ -356,5 +360,34 @@ fn delay(text: &str) -> Option<Duration> {
         "m" | "min" => Some(Duration::from_secs(number.saturating_mul(60))),
         "h" | "hr" => Some(Duration::from_secs(number.saturating_mul(3600))),
         _ => None,
+    }
+}
+
+/// Expands `value++` and `value+=N` in the new value of a transient attribute, as Pacemaker does.
+fn expand(new: &str, current: &str) -> String {
+    let step = match new.strip_prefix("value+") {
+        Some("+") => Some(1),
+        rest => rest
+            .and_then(|rest| rest.strip_prefix('='))
+            .map(parse_score),
+    };
+    let add = |step: Score| (parse_score(current) + step).min(INFINITY).to_string();
+    step.map_or_else(|| new.to_owned(), add)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn increments_are_expanded() {
+        for (new, current, expected) in [
+            ("value++", "", "1"),
+            ("value+=5", "2", "7"),
+            ("value++", "INFINITY", "1000000"),
+            ("value", "2", "value"),
+        ] {
+            assert_eq!(expand(new, current), expected);
+        }
     }
 }

@@ -594,7 +594,13 @@ impl ListArgs {
             let mut document = parsed(&cib)?;
             let wanted = tag::resolved(&document, ids);
             let mut all = wanted.iter();
-            all.try_for_each(|id| resource::check_exists(&document, id))?;
+            let exist = all.try_for_each(|id| resource::check_exists(&document, id));
+            // In pcs, `resource list` lists agents.
+            exist.map_err(|error| {
+                Failure::new(format!(
+                    "{error}\nto list agents: `ringwright resource agents`"
+                ))
+            })?;
             let is_selected =
                 |inside: &[&str]| wanted.iter().any(|id| inside.contains(&id.as_str()));
             document.resources.retain(|it| is_selected(&it.ids()));

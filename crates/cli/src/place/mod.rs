@@ -5,6 +5,7 @@ mod dot;
 mod graph;
 pub(crate) mod input;
 mod json;
+mod promotion;
 mod remedy;
 mod status;
 mod text;

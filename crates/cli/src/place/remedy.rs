@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ringwright_command::Failure;
-use ringwright_node::manager::base_id;
+use ringwright_node::manager::{UNPLUGGED_BAN, base_id};
 use ringwright_placement::cib::{Constraint, Primitive, Resource, TicketState, parse_bool};
 use ringwright_placement::{
     Attrs, Cause, Cib, INFINITY, NodeOverview, Reason, ResourceOverview, Score,
@@ -411,10 +411,19 @@ fn of_locations(cib: &Cib, outer: &Resource, against: &[&Reason]) -> Vec<Remedy>
 
 fn delete(id: &str) -> Remedy {
     let ids = [id.to_owned()];
-    let command = format!("constraint delete {id}");
-    Remedy::new(format!("delete constraint {id}"), &command, move |cib| {
-        constraint::delete(cib, &ids)
-    })
+    let edit = move |cib: &mut Cib| constraint::delete(cib, &ids);
+    if id.starts_with(UNPLUGGED_BAN) {
+        return Remedy::new(
+            "bring up the address's interface there, which is down or unplugged",
+            "",
+            edit,
+        );
+    }
+    Remedy::new(
+        format!("delete constraint {id}"),
+        &format!("constraint delete {id}"),
+        edit,
+    )
 }
 
 /// Moves the other resource of a colocation, or deletes the colocation.

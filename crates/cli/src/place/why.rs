@@ -13,7 +13,7 @@ use super::colocation::{missing_colocations, top_level};
 use super::graph::{label, name};
 use super::status::condition;
 use super::text::{self, LACKS_FENCING};
-use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE};
+use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, promotion};
 use crate::edit::constraint::naming;
 
 /// Explains a resource and its members: each node's score and its reasons, how the node was chosen, and what each action depends
@@ -34,6 +34,7 @@ pub(super) fn explain(
             placed.name
         )));
     }
+    promotion::explain(out, placed, before, resource)?;
     for (index, r) in found.iter().enumerate() {
         if index > 0 {
             writeln!(out)?;

@@ -44,7 +44,7 @@ pub(crate) fn cib(manager: &Manager) -> Cib {
 /// Returns the CIB as passed to placement, with the last known states while a cleanup is probing.
 pub(crate) fn placed_cib(manager: &Manager) -> Cib {
     Cib {
-        xml: manager.cib_to_show().to_xml(),
+        xml: manager.cib_to_place().to_xml(),
         ..cib(manager)
     }
 }

@@ -125,6 +125,10 @@ impl fmt::Display for AgentError {
             Self::Parts { expected, found } => {
                 write!(f, "expected {expected} parts between colons, found {found}")
             }
+            Self::Name(name) if name.starts_with("external/") => write!(
+                f,
+                "'{name}' is a plugin of cluster-glue, which is not supported: use a fence agent, such as fence_ipmilan for external/ipmi"
+            ),
             Self::Name(name) => write!(f, "'{name}' is not a valid agent name"),
             Self::NoTemplate(id) => write!(f, "template {id} does not exist"),
         }

@@ -34,7 +34,7 @@ pub use nvset::NvSet;
 pub use resource::{Bundle, Clone, Group, Operation, Primitive, Resource};
 pub use rule::{DateExpression, Expression, Rule};
 pub use status::{HistoryEntry, HistoryResource, NodeState, RareFields, Status, TicketState};
-pub use value::parse_bool;
+pub use value::{parse_bool, parse_score};
 pub use writer::escaped;
 
 use crate::xml::{Attrs, Diagnostic, Element, Text};

@@ -24,7 +24,8 @@ pub(crate) fn is_true(s: Option<&str>) -> bool {
 
 /// Parses a score: a number, or `INFINITY` with or without a sign; anything else is 0. Names of health scores must be resolved
 /// first.
-pub(crate) fn parse_score(s: &str) -> Score {
+#[must_use]
+pub fn parse_score(s: &str) -> Score {
     match s {
         "INFINITY" | "+INFINITY" => INFINITY,
         "-INFINITY" => -INFINITY,
