@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ringwright_node::manager::{Change, Presence};
 use ringwright_node::resource::{ExitCode, Operation};
-use ringwright_sims::script::Store;
+use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{Cluster, Step};
 
 use super::{ADDRESS, actions, configuration, fencings, is_down, n, settled, start, started};
@@ -578,15 +578,24 @@ fn a_node_never_seen_gets_time_to_start() {
 #[test]
 fn a_node_never_seen_is_probed_before_its_service_starts_elsewhere() {
     let mut c = running(&device("p1", &[]));
-    for id in 1..=3 {
-        c.crash(id);
+    // In some rounds, the other nodes plan before the last one's manager has joined.
+    let late = Link {
+        reorder: 200,
+        late: Duration::from_millis(30),
+        ..Link::default()
+    };
+    c.link(&[1, 2, 3], &[1, 2, 3], late);
+    for _ in 0..30 {
+        for id in 1..=3 {
+            c.crash(id);
+        }
+        start(&mut c, 2);
+        start(&mut c, 3);
+        c.pass(Duration::from_secs(3));
+        start(&mut c, 1);
+        let has_moved = |c: &Step| c.holders("web") != [1];
+        assert!(!c.within(Duration::from_secs(3), has_moved));
     }
-    start(&mut c, 2);
-    start(&mut c, 3);
-    c.pass(Duration::from_secs(3));
-    start(&mut c, 1);
-    let is_doubled = |c: &Step| c.holders("web") != [1];
-    assert!(!c.within(Duration::from_secs(10), is_doubled));
 }
 
 #[test]
