@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::time::Duration;
 
-use ringwright::replica::ApplyError;
+use ringwright::replica::{ApplyError, OpenError};
 use ringwright::{Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
@@ -138,4 +138,95 @@ async fn commands_fail_without_a_majority() {
     assert_eq!(replica.peek(|list| list.0.len()).await, Ok(0));
     let again = node.replica("list", List::default()).await;
     assert!(again.unwrap_err().to_string().contains("already"));
+}
+
+/// Starts node `me` of two whose loopback addresses follow `base`.
+async fn one_of_two(base: u8, me: u32) -> Node {
+    let [low, high, ..] = std::process::id().to_le_bytes();
+    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
+    let peers = (1..=2).map(|id| (u32::from(id), address(id)));
+    let builder = Node::builder(me)
+        .peers(peers)
+        .token_timeout(Duration::from_secs(1));
+    builder.start().await.unwrap()
+}
+
+/// Opens a replica that only its own node stores.
+async fn alone<S: State>(node: &Node, state: S, directory: &Path) -> Result<Replica<S>, OpenError> {
+    let replica = node.replica("alone", state).among([node.me().0]);
+    let replica = replica.store(directory.join(node.me().to_string()));
+    replica.timeout(Duration::from_secs(30)).await
+}
+
+/// Can't be decoded while it has no note.
+#[derive(Debug, Serialize, Deserialize)]
+struct Fragile {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    note: Option<u8>,
+    text: String,
+}
+
+impl State for Fragile {
+    type Command = Self;
+    type Reply = ();
+
+    fn apply(&mut self, more: Self) {
+        self.note = None;
+        self.text.push_str(&more.text);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let value = |note, len| Fragile {
+        note,
+        text: "x".repeat(len),
+    };
+    let node = one_of_two(150, 1).await;
+    let refused = alone(&node, value(None, 0), directory.path()).await;
+    assert!(matches!(refused, Err(OpenError::Unencodable)));
+    let replica = alone(&node, value(Some(1), 0), directory.path())
+        .await
+        .unwrap();
+    assert_eq!(
+        replica.apply(value(None, 0)).await,
+        Err(ApplyError::Unreadable)
+    );
+    let reader = replica.clone();
+    let read = tokio::spawn(async move { reader.read(|it| it.text.as_bytes()[0]).await });
+    assert!(read.await.unwrap_err().is_panic());
+    // More than a log holds before it is compacted.
+    for _ in 0..3 {
+        replica.apply(value(Some(1), 1 << 20)).await.unwrap();
+    }
+    node.leave().await;
+
+    let node = one_of_two(150, 1).await;
+    let replica = alone(&node, value(Some(1), 0), directory.path())
+        .await
+        .unwrap();
+    assert_eq!(replica.read(|it| it.text.len()).await, Ok(3 << 20));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn of_two_unrelated_histories_one_stops() {
+    let directory = tempfile::tempdir().unwrap();
+    let open = async |me| {
+        let node = one_of_two(160, me).await;
+        let replica = alone(&node, List::default(), directory.path()).await;
+        (node, replica.unwrap())
+    };
+    for me in [1, 2] {
+        let (node, replica) = open(me).await;
+        replica.apply(me).await.unwrap();
+        node.leave().await;
+    }
+    let ((_one, first), (_two, second)) = (open(1).await, open(2).await);
+    let ended = async |replica: &Replica<List>| replica.watch().wait_for(|_| false).await.is_err();
+    let (survivor, own) = tokio::select! {
+        true = ended(&first) => (second, 2),
+        true = ended(&second) => (first, 1),
+    };
+    assert_eq!(read(&survivor).await, [own]);
 }

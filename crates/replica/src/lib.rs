@@ -43,8 +43,8 @@ pub trait State {
     /// node.
     fn apply(&mut self, command: &[u8]) -> Vec<u8>;
 
-    /// Returns the whole state.
-    fn save(&self) -> Vec<u8>;
+    /// Returns the whole state; `None` if it can't be encoded, so that the log keeps its commands.
+    fn save(&self) -> Option<Vec<u8>>;
 
     /// Replaces the state by a saved one. Returns false if that can't be decoded, which may leave the state undefined.
     fn load(&mut self, saved: &[u8]) -> bool;

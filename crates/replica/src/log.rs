@@ -13,9 +13,12 @@ use crate::batch::Batch;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Term {
     pub(crate) number: u64,
-    /// A random number, in case two members begin a term with the same number.
+    /// A random number, in case two members begin a term with the same number. All terms of one history share its upper half.
     pub(crate) nonce: u64,
 }
+
+/// The bits of a nonce that identify the history.
+const HISTORY: u64 = u64::MAX << 32;
 
 /// The position of an entry. A log whose last entry has a greater position is more complete. The default precedes the first entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -147,6 +150,19 @@ impl Log {
             },
             None => self.base.last,
         }
+    }
+
+    /// Returns the nonce of a term that continues this log.
+    pub(crate) fn nonce(&self, random: u64) -> u64 {
+        match self.last() {
+            Position { index: 0, .. } => random,
+            Position { term, .. } => term.nonce & HISTORY | random & !HISTORY,
+        }
+    }
+
+    /// Returns true if this log is empty, or began with the same first start as that term.
+    pub(crate) fn is_related_to(&self, term: Term) -> bool {
+        self.nonce(term.nonce) == term.nonce
     }
 
     /// Returns the latest replicas; `None` before the first term.

@@ -42,6 +42,9 @@ pub enum Output {
     Replicas(BTreeSet<u32>),
     /// At the first start, this node is configured with other replicas: no term begins until all members agree.
     Disagrees(u32),
+    /// The members continue a history from another first start, as after the only replica has lost its disk. This replica can't follow
+    /// them: end it, and keep its log.
+    Unrelated,
 }
 
 /// The stored state can't be decoded.
@@ -383,15 +386,22 @@ impl<S: State> Replica<S> {
         self.answer();
         // Waiting until the entries outweigh the last snapshot keeps the cost per command constant, however large the state is.
         if self.applied_bytes > self.config.log_bytes.max(self.log.base.state.len()) {
-            // The state may be large, so it stays in its buffer.
-            let mut state = self.state.save();
-            let head = postcard::to_allocvec(&(&self.sessions, state.len()));
-            state.splice(..0, head.expect("serialization to a vector never fails"));
-            state.shrink_to_fit();
-            self.log.compact(self.applied, state.into());
             self.applied_bytes = 0;
-            self.save(Change::All(Box::new(self.log.clone())));
+            self.compact();
         }
+    }
+
+    /// Replaces the applied entries by a snapshot, unless the state can't be encoded.
+    fn compact(&mut self) {
+        // The state may be large, so it stays in its buffer.
+        let Some(mut state) = self.state.save() else {
+            return;
+        };
+        let head = postcard::to_allocvec(&(&self.sessions, state.len()));
+        state.splice(..0, head.expect("serialization to a vector never fails"));
+        state.shrink_to_fit();
+        self.log.compact(self.applied, state.into());
+        self.save(Change::All(Box::new(self.log.clone())));
     }
 
     /// Returns the replies of this process's commands that have been applied.

@@ -77,8 +77,8 @@ mod tests {
             *self += command[0];
             vec![*self]
         }
-        fn save(&self) -> Vec<u8> {
-            vec![*self]
+        fn save(&self) -> Option<Vec<u8>> {
+            Some(vec![*self])
         }
         fn load(&mut self, saved: &[u8]) -> bool {
             *self = saved[0];

@@ -94,7 +94,7 @@ impl<S: State> Replica<S> {
             round: self.round,
             term: Term {
                 number: promised.max().unwrap_or(0) + 1,
-                nonce: next(&mut self.random),
+                nonce: self.log.nonce(next(&mut self.random)),
             },
             last: self.log.last(),
             replicas,
@@ -110,6 +110,10 @@ impl<S: State> Replica<S> {
         let is_new = proposal.term > self.log.promised && proposal.round == self.round;
         if !is_new || !matches!(self.phase, Phase::Discovering { .. }) {
             return;
+        }
+        if !self.log.is_related_to(proposal.term) {
+            self.outputs.push_back(Output::Unrelated);
+            return self.on_break();
         }
         let lacks = proposal.last < self.log.last();
         if lacks || proposal.base.is_none() && proposal.from > self.log.last().index {

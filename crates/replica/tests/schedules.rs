@@ -22,8 +22,8 @@ impl State for List {
         (self.0.len() as u64).to_le_bytes().to_vec()
     }
 
-    fn save(&self) -> Vec<u8> {
-        self.0.iter().flat_map(|it| it.to_le_bytes()).collect()
+    fn save(&self) -> Option<Vec<u8>> {
+        Some(self.0.iter().flat_map(|it| it.to_le_bytes()).collect())
     }
 
     fn load(&mut self, saved: &[u8]) -> bool {
@@ -256,6 +256,7 @@ impl World {
                     self.sets.insert(replicas);
                 }
                 Output::Disagrees(node) => panic!("{node} is configured with other replicas"),
+                Output::Unrelated => panic!("there is only one history"),
                 Output::Answer { number, reply } => {
                     let place = usize::try_from(u64::from_le_bytes(reply.try_into().unwrap()));
                     let (place, before) = (place.unwrap(), host.commands.remove(&number).unwrap());

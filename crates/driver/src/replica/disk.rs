@@ -82,14 +82,15 @@ impl Disk {
     /// Opens the log of the replica `name`. A damaged one is renamed, and the replica gets everything from the others.
     pub(super) fn open(directory: &Path, name: &str) -> io::Result<(Self, Log)> {
         private_files::open_directory(directory)?;
-        let plain = |c: char| {
-            if c.is_ascii_alphanumeric() || "-_.".contains(c) {
-                c
+        // Percent-encoded, so that different names have different files.
+        let encode = |byte: u8| {
+            if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+                char::from(byte).to_string()
             } else {
-                '_'
+                format!("%{byte:02X}")
             }
         };
-        let name: String = name.chars().map(plain).collect();
+        let name: String = name.bytes().map(encode).collect();
         let path = directory.join(format!("replica-{name}.log"));
         let content = private_files::read(&path)?.unwrap_or_default();
         let (log, len) = if let Some(read) = read(&content) {
@@ -97,7 +98,9 @@ impl Disk {
         } else {
             let aside = private_files::set_aside(&path)?;
             let (path, aside) = (path.display(), aside.display());
-            error!("{path} is damaged: kept as {aside}; the other replicas have all data");
+            error!(
+                "{path} is damaged: kept as {aside}; this replica gets its state from the others"
+            );
             (Log::default(), 0)
         };
         let disk = Self {
@@ -154,8 +157,8 @@ mod tests {
         fn apply(&mut self, command: &[u8]) -> Vec<u8> {
             command.to_vec()
         }
-        fn save(&self) -> Vec<u8> {
-            Vec::new()
+        fn save(&self) -> Option<Vec<u8>> {
+            Some(Vec::new())
         }
         fn load(&mut self, _: &[u8]) -> bool {
             true
@@ -257,7 +260,9 @@ mod tests {
             assert_eq!(log, replayed(&records[..index]));
             disk.write(std::slice::from_ref(record)).unwrap();
         }
-        std::fs::write(directory.path().join("replica-a_b.log"), encode(&records)).unwrap();
+        std::fs::write(directory.path().join("replica-a%20b.log"), encode(&records)).unwrap();
+        let (_, other) = Disk::open(directory.path(), "a_b").unwrap();
+        assert_eq!(other, Log::default());
         let (_, log) = Disk::open(directory.path(), "a b").unwrap();
         assert_eq!(log, replayed(&records));
     }

@@ -18,6 +18,8 @@ pub enum OpenError {
     Store(PathBuf, io::Error),
     /// The stored state can't be decoded as this type.
     State(Damaged),
+    /// The initial state can't be encoded and decoded again: see [`State`](super::State).
+    Unencodable,
 }
 
 impl fmt::Display for OpenError {
@@ -26,6 +28,9 @@ impl fmt::Display for OpenError {
             Self::Refused(refused) => refused.fmt(f),
             Self::Store(path, error) => write!(f, "{}: {error}", path.display()),
             Self::State(damaged) => damaged.fmt(f),
+            Self::Unencodable => {
+                f.write_str("the state's type cannot be encoded and decoded again")
+            }
         }
     }
 }
@@ -40,9 +45,9 @@ pub enum ApplyError {
     Unavailable,
     /// The reply timed out. The command may have been applied, or may be later.
     Unknown,
-    /// The command or its reply can't be encoded, or is too long.
+    /// The command can't be encoded and decoded again, and was not applied; or it was, and the same holds for its reply.
     Unreadable,
-    /// The replica has ended: its node has, or this version of the program couldn't decode a command.
+    /// The replica has ended: its node has, `apply` panicked, or the log names another reason. The command may have been applied.
     Ended,
 }
 

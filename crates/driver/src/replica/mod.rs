@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::future::IntoFuture;
 use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -32,6 +33,9 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// To change commands or the state in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes
 /// support them. A node that can't decode a command stops its replica, and keeps its stored state.
+///
+/// Values are encoded with postcard, which doesn't name fields. serde's `flatten`, `untagged`, `tag` and `skip_serializing_if` don't work
+/// with it: such a command or initial state is refused, and such a later state isn't compacted.
 pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// A change.
     type Command: Serialize + DeserializeOwned + Send;
@@ -39,6 +43,8 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     type Reply: Serialize + DeserializeOwned + Send;
 
     /// Applies a command. The result must depend only on the state and the command: not on a clock, randomness or the node.
+    ///
+    /// A panic ends all replicas, and again after each restart, until the program is corrected. Return errors in the reply instead.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 }
 
@@ -171,7 +177,7 @@ impl<S: State> Replica<S> {
     /// # Errors
     /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
-        let command = postcard::to_allocvec(&command).map_err(|_| ApplyError::Unreadable)?;
+        let command = task::encode(&command).ok_or(ApplyError::Unreadable)?;
         // The semaphore is never closed.
         let _permit = self.waiting.acquire().await;
         let ticket = Ticket::new();
@@ -256,13 +262,15 @@ impl<S: State> Replica<S> {
         let (reply, answer) = oneshot::channel();
         let query = move |state: &S| {
             // The caller may be gone.
-            let _ = reply.send(read(state));
+            let _ = reply.send(catch_unwind(AssertUnwindSafe(|| read(state))));
         };
         self.request(ReplicaRequest::Query {
             query: Box::new(query),
             linearizable,
         })?;
-        answer.await.map_err(|_| ApplyError::Ended)
+        let answer = answer.await.map_err(|_| ApplyError::Ended)?;
+        // The closure's panic belongs to its caller, not to the replica's task.
+        Ok(answer.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
     fn request(&self, request: ReplicaRequest<S>) -> Result<(), ApplyError> {

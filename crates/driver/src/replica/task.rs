@@ -2,11 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ringwright_node::{Event, GroupName, group};
 use ringwright_replica::{Config, Log, Output, Record};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -60,6 +63,12 @@ pub(super) enum ReplicaRequest<S> {
     },
 }
 
+/// Encodes a value; `None` unless it can also be decoded, which some of serde's attributes prevent.
+pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Vec<u8>> {
+    let bytes = postcard::to_allocvec(value).ok()?;
+    matches!(postcard::take_from_bytes::<T>(&bytes), Ok((_, []))).then_some(bytes)
+}
+
 /// Adapts a program's state to encoded commands.
 struct Typed<S> {
     state: S,
@@ -77,8 +86,12 @@ impl<S: State> ringwright_replica::State for Typed<S> {
         reply.unwrap_or_default()
     }
 
-    fn save(&self) -> Vec<u8> {
-        postcard::to_allocvec(&self.state).unwrap_or_default()
+    fn save(&self) -> Option<Vec<u8>> {
+        let saved = encode(&self.state);
+        if saved.is_none() {
+            error!("a replica's state can't be encoded and decoded again: its log isn't compacted");
+        }
+        saved
     }
 
     fn load(&mut self, saved: &[u8]) -> bool {
@@ -132,6 +145,7 @@ pub(super) async fn start<S: State>(
     } = settings;
     let group = GroupName::try_from(&*format!("ringwright.replica.{name}"));
     let group = group.map_err(|_| OpenError::Refused(Refused::GroupName))?;
+    encode(&state).ok_or(OpenError::Unencodable)?;
     let (disk, log) = match settings.directory {
         Some(directory) => {
             let path = directory.clone();
@@ -247,7 +261,9 @@ impl<S: State> Task<S> {
                 );
                 return;
             }
-            self.handle_outputs();
+            if self.handle_outputs().is_break() {
+                return;
+            }
         }
     }
 
@@ -361,7 +377,8 @@ impl<S: State> Task<S> {
         }
     }
 
-    fn handle_outputs(&mut self) {
+    /// Breaks if the replica must end.
+    fn handle_outputs(&mut self) -> ControlFlow<()> {
         while let Some(output) = self.replica.poll_output() {
             match output {
                 Output::Send(message) => self.outgoing.send(message),
@@ -392,12 +409,20 @@ impl<S: State> Task<S> {
                     self.group
                 ),
                 Output::Disagrees(_) => {}
+                Output::Unrelated => {
+                    error!(
+                        "{}: the other nodes have a state from another first start: this replica stops; to drop its state, delete its log",
+                        self.group
+                    );
+                    return ControlFlow::Break(());
+                }
             }
         }
         self.write();
         let applied = self.replica.applied();
         self.changes
             .send_if_modified(|known| std::mem::replace(known, applied) != applied);
+        ControlFlow::Continue(())
     }
 
     fn on_replicas(&mut self, replicas: &BTreeSet<u32>) {
