@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use core::cell::OnceCell;
 
 use ringwright_placement::cib::{HistoryEntry, HistoryResource};
+use ringwright_placement::shared_text;
 
 use super::codec::{Reader, Writer};
 use crate::resource::{Agent, ExitCode, Operation, Outcome};
@@ -121,7 +122,7 @@ impl Record {
         let (transition, step) = self.transition;
         let mut entry = HistoryEntry {
             id: format!("{resource}_{slot}").into(),
-            operation: self.operation.name().into(),
+            operation: shared_text(self.operation.name()),
             key: Some(format!("{resource}_{}", self.key()).into()),
             interval_ms: self.interval_ms,
             call_id: i32::try_from(self.call).unwrap_or(i32::MAX),
@@ -336,9 +337,9 @@ impl History {
         let provider = Some(self.agent.provider.as_str()).filter(|p| !p.is_empty());
         HistoryResource {
             id: id.into(),
-            class: self.agent.class.name().into(),
-            provider: provider.map(Into::into),
-            kind: self.agent.kind.as_str().into(),
+            class: shared_text(self.agent.class.name()),
+            provider: provider.map(shared_text),
+            kind: shared_text(&self.agent.kind),
             ops: self
                 .records
                 .iter()

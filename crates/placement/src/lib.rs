@@ -44,7 +44,7 @@ pub use reason::{Cause, Reason};
 pub use release::Release;
 pub use score::{INFINITY, Score};
 pub use state::Role;
-pub use xml::{Attrs, Diagnostic, Element, Place, Severity, Text};
+pub use xml::{Attrs, Diagnostic, Element, Place, Severity, Text, shared_text};
 
 /// The examples of the README are tests.
 #[cfg(doctest)]

@@ -8,6 +8,23 @@ use thin_vec::ThinVec;
 /// A shared text.
 pub type Text = arcstr::ArcStr;
 
+/// Converts a word that many histories repeat. The usual ones share static memory, which saves placement a cache miss for each.
+#[must_use]
+pub fn shared_text(word: &str) -> Text {
+    static USUAL: [Text; 8] = [
+        arcstr::literal!("monitor"),
+        arcstr::literal!("start"),
+        arcstr::literal!("stop"),
+        arcstr::literal!("ocf"),
+        arcstr::literal!("systemd"),
+        arcstr::literal!("heartbeat"),
+        arcstr::literal!("pacemaker"),
+        arcstr::literal!("IPaddr2"),
+    ];
+    let usual = USUAL.iter().find(|usual| **usual == word);
+    usual.map_or_else(|| word.into(), Text::clone)
+}
+
 /// A position in a file. Lines and columns count from 1, and a column is a character. The default, 0:0, marks anything that was
 /// not read from a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

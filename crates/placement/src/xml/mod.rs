@@ -6,6 +6,6 @@ mod intern;
 mod reader;
 
 pub use diagnostic::{Diagnostic, Severity};
-pub use element::{Attrs, Element, Place, Text};
+pub use element::{Attrs, Element, Place, Text, shared_text};
 pub(crate) use intern::Interner;
 pub(crate) use reader::{Markup, Reader};
