@@ -1,4 +1,4 @@
-//! What the loop and its sockets measure, beyond the node's own counters.
+//! Measurements of the loop and its sockets, in addition to the node's own counters.
 
 use std::time::Duration;
 

@@ -215,9 +215,9 @@ impl Manager {
         if self.synchronised {
             let group = self.view.as_ref().map_or(&[][..], |view| &view.id.members);
             self.newcomers.update(self.now, group);
-        }
-        if self.synchronised && !self.newcomers.are_awaited() {
-            self.grant_quorum();
+            if !self.newcomers.are_awaited() {
+                self.grant_quorum();
+            }
         }
         self.lengthen_leases();
         self.greet();

@@ -35,10 +35,8 @@ pub(super) fn explain(
         )?,
     }
     let locations = locations(placed.cib, clone);
-    let mut read = BTreeSet::new();
-    for rule in locations.iter().flat_map(|it| &it.rules) {
-        collect_attributes(rule, &mut read);
-    }
+    let rules = locations.iter().flat_map(|it| &it.rules);
+    let read: BTreeSet<&str> = rules.flat_map(read_attributes).collect();
     let width = before
         .nodes
         .iter()
@@ -80,18 +78,17 @@ fn locations<'c>(cib: &'c Cib, clone: &Resource) -> Vec<&'c Location> {
         .collect()
 }
 
-/// Collects the node attributes that a rule reads, except built-in ones.
-fn collect_attributes<'r>(rule: &'r Rule, names: &mut BTreeSet<&'r str>) {
-    names.extend(rule.attrs.get("score-attribute"));
-    for expression in &rule.expressions {
-        match expression {
-            Expression::Rule(inner) => collect_attributes(inner, names),
-            Expression::Attribute(attrs) => {
-                names.extend(attrs.get("attribute").filter(|name| !name.starts_with('#')));
-            }
-            _ => {}
+/// Returns the node attributes that a rule reads, except built-in ones.
+fn read_attributes(rule: &Rule) -> impl Iterator<Item = &str> {
+    let expressions = rule.all_expressions().into_iter();
+    let names = expressions.filter_map(|expression| match expression {
+        Expression::Rule(inner) => inner.attrs.get("score-attribute"),
+        Expression::Attribute(attrs) => {
+            attrs.get("attribute").filter(|name| !name.starts_with('#'))
         }
-    }
+        _ => None,
+    });
+    names.chain(rule.attrs.get("score-attribute"))
 }
 
 /// Returns a node's transient attribute, or else its permanent one.

@@ -10,6 +10,7 @@ mod timers;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use bytes::Bytes;
 use ringwright_totem::{Instant, NodeId};
@@ -105,8 +106,7 @@ impl Knet {
                 errors,
                 retries,
             } => {
-                let mut hosts = self.hosts.iter_mut();
-                if let Some(link) = hosts.find_map(|host| host.link_to(link, to)) {
+                if let Some(link) = self.link_to(link, to) {
                     let traffic = link.stats.sent.of(kind);
                     traffic.errors = traffic.errors.saturating_add(errors);
                     traffic.retries = traffic.retries.saturating_add(retries);
@@ -170,6 +170,12 @@ impl Knet {
 
     fn find(&self, node: NodeId) -> Option<usize> {
         self.hosts.binary_search_by_key(&node, |host| host.id).ok()
+    }
+
+    /// Returns the link to the node that has this address.
+    fn link_to(&mut self, number: u8, address: IpAddr) -> Option<&mut Link> {
+        let mut hosts = self.hosts.iter_mut();
+        hosts.find_map(|host| host.link_to(number, address))
     }
 
     /// Returns the payload bytes that fit into a packet on a link.

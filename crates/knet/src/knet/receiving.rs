@@ -118,8 +118,7 @@ impl Knet {
 
     /// Counts an undecryptable datagram for the node that has the sender's address.
     pub(super) fn count_unreadable(&mut self, link: u8, from: IpAddr) {
-        let mut hosts = self.hosts.iter_mut();
-        if let Some(link) = hosts.find_map(|host| host.link_to(link, from)) {
+        if let Some(link) = self.link_to(link, from) {
             link.stats.unreadable += 1;
         }
     }

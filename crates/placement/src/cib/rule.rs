@@ -13,6 +13,21 @@ pub struct Rule {
     pub expressions: Vec<Expression>,
 }
 
+impl Rule {
+    /// Returns all expressions in document order, each nested rule followed by its own.
+    #[must_use]
+    pub fn all_expressions(&self) -> Vec<&Expression> {
+        let mut all = Vec::new();
+        for expression in &self.expressions {
+            all.push(expression);
+            if let Expression::Rule(inner) = expression {
+                all.extend(inner.all_expressions());
+            }
+        }
+        all
+    }
+}
+
 /// One term of a rule.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expression {

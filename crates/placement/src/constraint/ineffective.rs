@@ -218,15 +218,13 @@ impl Cluster<'_> {
 
     /// Describes rules that pass on no node.
     fn failing_rules(&self, rules: &[Rule]) -> String {
-        let mut attributes_used = Vec::new();
-        for rule in rules {
-            attributes(rule, &mut attributes_used);
-        }
+        let expressions = rules.iter().flat_map(Rule::all_expressions);
+        let mut needed = expressions.filter_map(needed_attribute);
         let has = |name: &&str| {
             let mut nodes = self.node_order.iter();
             nodes.any(|node| self.nodes[*node].attr(name).is_some())
         };
-        match attributes_used.into_iter().find(|name| !has(name)) {
+        match needed.find(|name| !has(name)) {
             Some(name) => format!("no node satisfies its rule: none has the attribute {name}"),
             None if rules.iter().any(depends_on_time) => {
                 "its rule depends on the time, and passes on no node now".to_string()
@@ -388,22 +386,15 @@ fn all(parts: impl Iterator<Item = Option<Explanation>>) -> Option<Option<Explan
     first.map(Some)
 }
 
-/// Collects the attributes that nodes need to pass a rule.
-fn attributes<'c>(rule: &'c Rule, found: &mut Vec<&'c str>) {
-    for expression in &rule.expressions {
-        match expression {
-            Expression::Rule(inner) => attributes(inner, found),
-            Expression::Attribute(e) if e.get("operation") != Some("not_defined") => {
-                found.extend(e.get("attribute"));
-            }
-            _ => {}
-        }
+/// Returns the attribute that a node needs to pass an expression.
+fn needed_attribute(expression: &Expression) -> Option<&str> {
+    match expression {
+        Expression::Attribute(e) if e.get("operation") != Some("not_defined") => e.get("attribute"),
+        _ => None,
     }
 }
 
 fn depends_on_time(rule: &Rule) -> bool {
-    rule.expressions.iter().any(|expression| match expression {
-        Expression::Rule(inner) => depends_on_time(inner),
-        other => matches!(other, Expression::Date(_)),
-    })
+    let mut all = rule.all_expressions().into_iter();
+    all.any(|expression| matches!(expression, Expression::Date(_)))
 }
