@@ -183,6 +183,13 @@ fn remedies_for_a_node_are_listed() {
         "ip will run on n1, not on n2\n  these changes together put it there:\n    end standby of n2: `pcs node unstandby n2`\n    \
          make ip prefer n2 with score 101: `pcs constraint location ip prefers n2=101`\n"
     );
+    let unplugged = location("n2", "-INFINITY").replace("mine", "ringwright-unplugged-ip-n2");
+    assert_eq!(
+        output(&[], &(location("n1", "100") + &unplugged)),
+        "ip will run on n1, not on n2\n  these changes together put it there:\n    \
+         bring up the address's interface there, which is down or unplugged\n    \
+         make ip prefer n2 with score 101: `pcs constraint location ip prefers n2=101`\n"
+    );
     assert_eq!(
         output(&[], &location("n2", "5")),
         "ip will run on n2 without a change\n"

@@ -68,7 +68,7 @@ pub(super) fn preference(cib: &Cib, id: &str, node: &str, score: Score, promoted
     };
     let is_replaced = |it: &&Constraint| {
         let get = |name| it.attrs().get(name);
-        !promoted && get("rsc") == Some(id) && get("node") == Some(node)
+        !promoted && get("rsc") == Some(id) && get("node") == Some(node) && !is_unplugged(it)
     };
     let old = cib.constraints.iter().filter(is_replaced);
     let old: Vec<&str> = old.map(|old| old.attrs().id()).collect();
@@ -95,8 +95,20 @@ fn promotion_rule(id: &str, node: &str, score: Score) -> String {
 fn place(what: String, words: String) -> Remedy {
     Remedy::new(what, &format!("constraint location {words}"), move |cib| {
         let words: Vec<&str> = words.split(' ').map(|it| it.trim_matches('\'')).collect();
-        location::location(cib, &words, true)
+        // The manager adds these bans itself, so no command replaces them.
+        let bans: Vec<_> = cib
+            .constraints
+            .extract_if(.., |it| is_unplugged(it))
+            .collect();
+        let added = location::location(cib, &words, true);
+        cib.constraints.extend(bans);
+        added
     })
+}
+
+/// Returns true for a ban that keeps an address off an interface that is down.
+fn is_unplugged(constraint: &Constraint) -> bool {
+    constraint.attrs().id().starts_with(UNPLUGGED_BAN)
 }
 
 /// Returns changes that may help, the least invasive first.
