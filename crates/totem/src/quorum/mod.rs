@@ -27,7 +27,7 @@ mod sync;
 mod tally;
 mod tie_breaker;
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 pub use call::CallError;
@@ -96,6 +96,8 @@ pub struct Votequorum {
     tracking_barrier: u32,
     /// All known nodes, always including `me`.
     nodes: BTreeMap<NodeId, Node>,
+    /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their records stay, as in corosync.
+    removed: BTreeSet<NodeId>,
     device: Device,
     ring: RingId,
     ring_members: Vec<NodeId>,
@@ -162,6 +164,7 @@ impl Votequorum {
             barrier: 0,
             tracking_barrier,
             nodes: [(me, us)].into(),
+            removed: BTreeSet::new(),
             device,
             ring: RingId::default(),
             ring_members: Vec::new(),
@@ -188,6 +191,11 @@ impl Votequorum {
         let reload = self.reload.take();
         let before = *self.us();
         self.notices.clear();
+        let is_listed = |id: &NodeId| options.nodes.iter().any(|(listed, _)| listed == id);
+        if is_listed(&self.me) {
+            let known = self.nodes.keys().copied();
+            self.removed = known.filter(|id| !is_listed(id)).collect();
+        }
         let own = Evaluation {
             me: self.me,
             options,

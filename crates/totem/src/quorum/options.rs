@@ -98,9 +98,9 @@ impl DeviceOptions {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum TwoNode {
     /// As documented in votequorum(5): only in a cluster of exactly two nodes, that is a nodelist of two, or no nodelist and
-    /// `expected_votes: 2`, and no third node ever seen. Otherwise `two_node` is disabled at startup, but `wait_for_all` stays on
-    /// if `two_node` enabled it, as when `auto_tie_breaker` overrides `two_node`. That can only delay quorum, never split the
-    /// cluster, and keeps us from releasing a waiting corosync peer early.
+    /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled, but
+    /// `wait_for_all` stays on if `two_node` enabled it, as when `auto_tie_breaker` overrides `two_node`. That can only delay quorum,
+    /// never split the cluster, and keeps us from releasing a waiting corosync peer early.
     #[default]
     Strict,
     /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three can split into two or three

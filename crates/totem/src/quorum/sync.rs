@@ -34,6 +34,8 @@ impl Votequorum {
         if self.shrinks_after(members.len(), left) {
             self.last_man_standing_at = Some(now + self.settings.last_man_standing_window);
         }
+        let has_joined = |id| members.contains(&id) && !self.ring_members.contains(&id);
+        self.removed.retain(|id| !has_joined(*id));
         self.previous = core::mem::replace(&mut self.ring_members, members.to_vec());
         self.ring = ring;
         let awaits_device = self.device_sync_starts(now);

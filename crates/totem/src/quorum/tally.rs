@@ -78,7 +78,7 @@ impl Votequorum {
     /// Returns true if one vote is enough for this many voters.
     pub(super) fn two_node_applies(&self, voters: u32) -> bool {
         let known = match self.settings.two_node_semantics {
-            TwoNode::Strict => self.nodes.len() <= 2,
+            TwoNode::Strict => self.nodes.len() - self.removed.len() <= 2,
             TwoNode::Corosync => true,
         };
         self.settings.two_node != 0 && voters <= 2 && known

@@ -6,6 +6,7 @@ mod histories;
 mod inputs;
 mod options;
 mod properties;
+mod reloads;
 mod scenarios;
 
 use ringwright_totem::NodeId;

@@ -68,7 +68,8 @@ fn wrapping_threshold_is_reported() {
     assert_eq!(notices(&[255, 255]), [wraps]);
 }
 
-fn options(written: &str) -> Options {
+/// Reads options as the tables write them. `nodes` has the votes of ids 1, 2 and so on, with `-` for an id that isn't listed.
+pub(super) fn options(written: &str) -> Options {
     let mut options = votes(&[]);
     let pairs = written
         .split(',')
@@ -79,11 +80,10 @@ fn options(written: &str) -> Options {
         let switch = || value.parse::<u8>().unwrap();
         match key {
             "nodes" => {
-                let list = value
-                    .split(' ')
-                    .map(|votes| votes.parse().unwrap())
-                    .collect::<Vec<_>>();
-                options.nodes = votes(&list).nodes;
+                let listed = (1..).zip(value.split(' ')).filter(|(_, it)| *it != "-");
+                options.nodes = listed
+                    .map(|(id, it)| (n(id), it.parse().unwrap()))
+                    .collect();
             }
             "expected_votes" => options.expected_votes = number(),
             "votes" => options.votes = Some(number()),
@@ -123,7 +123,7 @@ fn start(options: &Options) -> String {
 }
 
 /// Returns flags as named by `corosync-quorumtool`.
-fn flags(bits: u32) -> String {
+pub(super) fn flags(bits: u32) -> String {
     [
         (info_flag::TWO_NODE, " 2Node"),
         (info_flag::QUORATE, " Quorate"),
@@ -131,6 +131,7 @@ fn flags(bits: u32) -> String {
         (info_flag::LAST_MAN_STANDING, " LastManStanding"),
         (info_flag::AUTO_TIE_BREAKER, " AutoTieBreaker"),
         (info_flag::ALLOW_DOWNSCALE, " AllowDownscale"),
+        (info_flag::DEVICE_REGISTERED, " Qdevice"),
     ]
     .iter()
     .filter(|(bit, _)| bits & bit != 0)

@@ -128,6 +128,15 @@ impl Cluster {
         Some(answer)
     }
 
+    /// Changes the file of all nodes. These running nodes read it at the same moment; others do when they start.
+    pub fn reload(&mut self, options: &Options, nodes: &[NodeId]) {
+        self.options = options.clone();
+        self.on_each(nodes, |host| {
+            host.service.reconfigure(options);
+        });
+        self.settle();
+    }
+
     fn up(&mut self, node: NodeId, partition: u32) {
         let Ok((service, _)) = Votequorum::new(node, &self.options, None) else {
             return;
