@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
-const TASKS: [(&str, &str); 20] = [
+const TASKS: [(&str, &str); 21] = [
     (
         "clients",
         "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/PERFORMANCE.md",
@@ -52,6 +52,10 @@ const TASKS: [(&str, &str); 20] = [
         "check that the checkers detect deliberate faults in the code; NAME",
     ),
     (
+        "patience",
+        "random pauses, outages and delays must cost no node that corosync keeps; --faults N",
+    ),
+    (
         "performance",
         "update docs/PERFORMANCE.md and docs/SCALE.md; SECTION",
     ),
@@ -78,7 +82,7 @@ const TASKS: [(&str, &str); 20] = [
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 17] = [
+const LONG: [&str; 18] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
@@ -95,6 +99,7 @@ const LONG: [&str; 17] = [
     "python3 xtask/faults --minutes 60",
     "python3 xtask/faults --minutes 60 --transport knet",
     "python3 xtask/faults --minutes 60 --transport knet --pacemaker",
+    "python3 xtask/patience",
     "python3 xtask/replicas --faults 60",
 ];
 

@@ -1,0 +1,311 @@
+"""A bench: four rings with the same corosync.conf, which suffer the same faults.
+
+The bench's process is also the switch of its rings. So it can delay frames on a kernel without netem, and a fault begins and ends
+on time, without a command that would have to start first.
+"""
+
+import ctypes
+import fcntl
+import heapq
+import itertools
+import os
+import random
+import re
+import select
+import signal
+import socket
+import struct
+import subprocess
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from cluster import HOSTS, NET4
+
+LIBC = ctypes.CDLL(None, use_errno=True)
+CLONE_NEWNS, CLONE_NEWNET, PR_SET_PDEATHSIG = 0x20000, 0x40000000, 1
+ETH_P_ALL, SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, SIOCSIFFLAGS = 3, 263, 15, 23, 0x8914
+# A frame follows a header of 10 bytes that keeps its offloads. The last byte of its destination is a host's number.
+DESTINATION = 10 + 5
+# Real-time priorities. All daemons have the same; a start takes much processor time, and must not hold them up.
+STARTING, DAEMONS, SWITCH = 1, 2, 3
+
+FAULTS = {
+    "pause": "process paused",
+    "stall": "host stalled",
+    "outage": "cut off",
+    "deaf": "receives nothing",
+    "mute": "sends nothing",
+    "unplug": "without carrier",
+    "delay": "packets delayed",
+    "kill": "killed, and started again",
+}
+COROSYNC = ("corosync", "twin")
+RINGS = (*COROSYNC, "ringwright", "mixed")
+
+# Lines of either daemon's log.
+STAMP = re.compile(r"(\d\d):(\d\d):(\d\d\.\d+) ")
+GATHERS = re.compile(r"A processor failed|looking for members")
+MEMBERS = re.compile(r"(?:Sync|ring \S+) members\[(\d+)\]")
+LEFT = re.compile(r"(?:was formed\. Members.* left|WARN left\[\d+\]):([ \d]+)")
+
+
+class Shape(NamedTuple):
+    hosts: int
+    transport: str
+    # In the mixed ring, corosync runs on the hosts whose number has this parity.
+    parity: int
+    token_key: int
+
+    @property
+    def token(self):
+        """Seconds, with the default token_coefficient."""
+        return (self.token_key + 650 * (self.hosts - 2)) / 1000
+
+    @property
+    def limit(self):
+        """token + consensus."""
+        return 2.2 * self.token
+
+
+class Fault(NamedTuple):
+    number: int
+    shape: Shape
+    kind: str
+    victim: int
+    length: float
+    delay: float = 0.0
+
+
+class Loss(NamedTuple):
+    """Host `by` reported the loss of host `of`, `at` seconds after the fault began. Without hosts: the ring stayed broken."""
+
+    at: float
+    by: int = 0
+    of: int = 0
+
+
+def call(result):
+    if result:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+
+
+def corosync_conf(shape, keys):
+    nodes = "".join(f" node {{\n  ring0_addr: {NET4}.{it + 1}\n  name: n{it}\n  nodeid: {it}\n }}\n"
+                    for it in range(1, shape.hosts + 1))
+    crypto = ["crypto_cipher: aes256", "crypto_hash: sha256"] * (shape.transport == "knet")
+    totem = ["version: 2", "cluster_name: patience", f"transport: {shape.transport}", f"token: {shape.token_key}", *crypto, *keys]
+    return ("totem {\n" + "".join(f" {it}\n" for it in totem) + "}\n"
+            f"quorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\nsystem {{\n sched_rr: no\n}}\n"
+            "logging {\n to_stderr: yes\n to_logfile: no\n to_syslog: no\n timestamp: hires\n}\n")
+
+
+class Node:
+    """A host's daemon, and what its log has said so far."""
+
+    def __init__(self, number, command, env):
+        self.number, self.env = number, env
+        self.log = Path(env["LAB_DIR"], str(number), "daemon.log")
+        self.log.touch()
+        self.reader, self.rest = self.log.open(errors="replace"), ""
+        self.command = ["setpriv", "--pdeathsig", "KILL", str(HOSTS), "exec", str(number), *command]
+        self.process, self.members, self.losses = None, 0, []
+
+    def start(self):
+        # All daemons make their first start at once: in real time they would stop the machine.
+        priority = ["chrt", "--rr", str(STARTING)] if self.process else ["nice", "-n", "-20"]
+        with self.log.open("a") as log:
+            self.process = subprocess.Popen(priority + self.command, env=self.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def kill(self):
+        self.process.kill()
+        self.read()
+        self.members = 0
+
+    def prioritise(self):
+        with suppress(OSError):
+            for thread in os.listdir(f"/proc/{self.process.pid}/task"):
+                os.sched_setscheduler(int(thread), os.SCHED_RR, os.sched_param(DAEMONS))
+
+    def read(self):
+        """Reads the log's new lines; returns true if one concerns the membership."""
+        *lines, self.rest = (self.rest + self.reader.read()).split("\n")
+        news = False
+        for line in lines:
+            if GATHERS.search(line):
+                self.members, news = 0, True
+            elif found := MEMBERS.search(line):
+                self.members, news = int(found[1]), True
+            elif found := LEFT.search(line):
+                hours, minutes, seconds = map(float, STAMP.search(line).groups())
+                age = (time.time() - (hours * 3600 + minutes * 60 + seconds)) % 86400
+                self.losses += [Loss(time.monotonic() - age, self.number, int(it)) for it in found[1].split()]
+        return news
+
+
+class Ring:
+    def __init__(self, name, directory, commands, conf):
+        env = {**os.environ, "LAB": name, "LAB_DIR": f"{directory}/{name}", "TZ": "UTC"}
+        numbers = range(1, len(commands) + 1)
+        subprocess.run([HOSTS, "up", str(len(commands))], env=env, check=True)
+        self.ip(f"{name}-hub", ["link del br0"])
+        for it in numbers:
+            # ARP would prolong some outages by up to a second, by chance.
+            neighbours = [f"neigh add {NET4}.{to + 1} lladdr 02:00:00:00:00:0{to} dev eth0" for to in numbers if to != it]
+            self.ip(f"{name}-{it}", [f"link set eth0 address 02:00:00:00:00:0{it}", *neighbours])
+            Path(env["LAB_DIR"], f"{it}/etc/corosync.conf").write_text(conf)
+            Path(env["LAB_DIR"], f"{it}/etc/authkey").write_bytes(b"k" * 256)
+            Path(env["LAB_DIR"], f"{it}/etc/authkey").chmod(0o400)
+        with open("/proc/self/ns/net") as home, open(f"/run/netns/{name}-hub") as hub:
+            call(LIBC.setns(hub.fileno(), CLONE_NEWNET))
+            self.ports = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(ETH_P_ALL))
+            call(LIBC.setns(home.fileno(), CLONE_NEWNET))
+        self.ports.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
+        self.ports.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
+        self.ports.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
+        self.nodes = {it: Node(it, command, env) for it, command in zip(numbers, commands)}
+        # The current fault, when it began, and when a log last spoke of the membership.
+        self.fault, self.began, self.changed = None, 0.0, 0.0
+
+    @staticmethod
+    def ip(namespace, lines):
+        subprocess.run(["ip", "-n", namespace, "-batch", "-"], input="\n".join(lines) + "\n", text=True, check=True)
+
+    def is_whole(self):
+        """Returns true if all nodes have been on one ring for a second."""
+        if any([node.read() for node in self.nodes.values()]):
+            self.changed = time.monotonic()
+        whole = all(node.members == len(self.nodes) and node.process.poll() is None for node in self.nodes.values())
+        return whole and time.monotonic() > self.changed + 1
+
+    def begin(self, fault):
+        self.fault, self.began = fault, time.monotonic()
+        node = self.nodes[fault.victim]
+        if fault.kind in ("pause", "stall"):
+            node.process.send_signal(signal.SIGSTOP)
+        elif fault.kind == "unplug":
+            self.plug(fault.victim, False)
+        elif fault.kind == "kill":
+            node.kill()
+
+    def end(self):
+        fault, self.fault = self.fault, None
+        node = self.nodes[fault.victim]
+        if fault.kind in ("pause", "stall"):
+            node.process.send_signal(signal.SIGCONT)
+        elif fault.kind == "unplug":
+            self.plug(fault.victim, True)
+        elif fault.kind == "kill":
+            node.start()
+
+    def plug(self, host, up):
+        fcntl.ioctl(self.ports, SIOCSIFFLAGS, struct.pack("16sH22x", f"p{host}".encode(), up))
+
+    def due(self, source, destination):
+        """Returns when a frame arrives: 0 for at once, None for never."""
+        fault = self.fault
+        if not fault or fault.victim not in (source, destination):
+            return 0
+        if fault.kind in ("outage", "mute" if source == fault.victim else "deaf"):
+            return None
+        # A hypervisor queues the frames of a stalled guest.
+        if fault.kind == "stall":
+            return self.began + fault.length
+        return min(time.monotonic() + fault.delay, self.began + fault.length) if fault.kind == "delay" else 0
+
+    def send(self, frame, destination):
+        # The port may be down.
+        with suppress(OSError):
+            self.ports.sendto(frame, (f"p{destination}", 0))
+
+
+class Bench:
+    def __init__(self, name, directory, shape, program, keys):
+        self.shape, self.agenda, self.order = shape, [], itertools.count()
+        corosync, conf = ["corosync", "-f"], corosync_conf(shape, keys)
+        hosts = range(1, shape.hosts + 1)
+        commands = {"ringwright": [program for _ in hosts],
+                    "mixed": [corosync if it % 2 == shape.parity else program for it in hosts]}
+        self.rings = {it: Ring(f"{name}-{it}", directory, commands.get(it, [corosync] * shape.hosts), conf) for it in RINGS}
+        self.by_socket = {ring.ports: ring for ring in self.rings.values()}
+        os.sched_setscheduler(0, os.SCHED_RR | os.SCHED_RESET_ON_FORK, os.sched_param(SWITCH))
+        self.restart(RINGS)
+
+    def at(self, when, action, *arguments):
+        heapq.heappush(self.agenda, (when, next(self.order), action, arguments))
+
+    def switch(self, until, *wakers):
+        """Forwards frames and does what is due, until that time or until a waker is readable."""
+        while (now := time.monotonic()) < until:
+            if self.agenda and self.agenda[0][0] <= now:
+                _, _, action, arguments = heapq.heappop(self.agenda)
+                action(*arguments)
+                continue
+            wake = min(until, self.agenda[0][0] if self.agenda else now + 60)
+            for ready in select.select([*self.by_socket, *wakers], [], [], wake - now)[0]:
+                if ready in wakers:
+                    return
+                self.forward(self.by_socket[ready])
+
+    def forward(self, ring):
+        frame, (port, *_) = ring.ports.recvfrom(1 << 17)
+        destination = frame[DESTINATION]
+        due = ring.due(int(port[1:]), destination) if destination in ring.nodes else None
+        if due == 0:
+            ring.send(frame, destination)
+        elif due:
+            self.at(due, ring.send, frame, destination)
+
+    def settle(self, names, seconds):
+        """Waits until these rings are whole; returns those that aren't in time."""
+        end = time.monotonic() + seconds
+        while (broken := [it for it in names if not self.rings[it].is_whole()]) and time.monotonic() < end:
+            self.switch(time.monotonic() + 0.2)
+        for it in names:
+            for node in self.rings[it].nodes.values():
+                node.prioritise()
+        return broken
+
+    def restart(self, names):
+        nodes = [node for it in names for node in self.rings[it].nodes.values()]
+        for node in nodes:
+            if node.process:
+                node.kill()
+                node.process.wait()
+            node.start()
+        if broken := self.settle(names, 240):
+            raise RuntimeError(f"no ring forms: {broken[0]}, {self.shape}\n{self.rings[broken[0]].nodes[1].log.read_text()[-2000:]}")
+
+    def suffer(self, fault, names):
+        """Applies a fault to these rings. Returns each ring's losses."""
+        ends = []
+        for it in names:
+            ring = self.rings[it]
+            for node in ring.nodes.values():
+                node.losses.clear()
+            # Rings that formed together would be hit at the same point of the token's rest, and hide the spread.
+            begins = time.monotonic() + random.uniform(0, self.shape.token / 3)
+            ends.append(begins + fault.length)
+            self.at(begins, ring.begin, fault)
+            self.at(ends[-1], ring.end)
+        # A token that was lost at the fault's end is missed only a token timeout later.
+        self.switch(max(ends) + self.shape.token + 0.2)
+        broken = self.settle(names, 4 * self.shape.limit)
+        losses = {it: sorted(loss._replace(at=loss.at - self.rings[it].began)
+                             for node in self.rings[it].nodes.values() for loss in node.losses) for it in names}
+        for it in broken:
+            losses[it].append(Loss(time.monotonic() - self.rings[it].began))
+        self.restart(broken)
+        return losses
+
+
+def serve(pipe, *arguments):
+    """The process of a bench: applies the faults that arrive on the pipe. It ends with its parent, and the daemons with it."""
+    call(LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL))
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    bench = Bench(*arguments)
+    pipe.send(None)
+    while True:
+        bench.switch(float("inf"), pipe)
+        pipe.send(bench.suffer(*pipe.recv()))

@@ -1,0 +1,104 @@
+"""Compares the losses that a ring reported with corosync's."""
+
+from typing import NamedTuple
+
+from bench import COROSYNC, FAULTS, Fault
+
+OTHERS, VICTIM, BYSTANDER = "the others lost it", "it lost the others", "a healthy node lost another"
+BROKEN = "the ring was still broken"
+# The repeats of a doubtful fault: by how many of corosync's spreads each is longer. Only corosync gets the longer ones.
+REPEATS, MORE_REPEATS = [1, 0, 0, 1, 0, 0], [0, 0, 0, 0]
+# Even at the worst odds, a ring of corosync reaches this in one doubtful fault of a hundred.
+RECURRENCES = 3
+
+
+def firsts(fault, losses):
+    """Returns when each kind of loss was first reported."""
+    found = {}
+    for loss in losses:
+        kind = OTHERS if loss.of == fault.victim else VICTIM if loss.by == fault.victim else BYSTANDER
+        found.setdefault(kind if loss.by else BROKEN, loss.at)
+    return found
+
+
+def charges(fault, losses):
+    """Returns the losses that corosync must have reported, too."""
+    found = firsts(fault, losses)
+    # A node that is out already harms nobody by learning it soon.
+    if found.get(VICTIM, -1) >= found.get(OTHERS, float("inf")):
+        del found[VICTIM]
+    # A new process proves that the old one is gone, and which daemon starts faster is no matter of patience.
+    if fault.kind == "kill" and found.get(OTHERS, -1) >= fault.length:
+        del found[OTHERS]
+    return found
+
+
+class Case(NamedTuple):
+    """A ring did worse than corosync, whose time is None if it kept the node. `recurred` counts the repeats that showed it, too."""
+
+    fault: Fault
+    ring: str
+    kind: str
+    at: float
+    corosync: float | None
+    is_early: bool
+    recurred: int
+
+    def counts(self):
+        """When a node returns just as the others give it up, the outcome is a matter of chance: even corosync may split its ring."""
+        return self.is_early or self.recurred >= RECURRENCES
+
+    def __str__(self):
+        fault, shape = self.fault, self.fault.shape
+        what = FAULTS[fault.kind] + (f" by {fault.delay:.2f} s" if fault.delay else "")
+        theirs = "never with corosync" if self.corosync is None else f"with corosync after {self.corosync:.2f} s"
+        chance = "" if self.counts() else f"; doesn't count: seen in {self.recurred} of the repeats"
+        return (f"fault {fault.number}, {self.ring}: {shape.hosts} hosts on {shape.transport}, "
+                f"n{fault.victim} {what} ({fault.length:.2f} s): {self.kind} after {self.at:.2f} s, {theirs}{chance}")
+
+
+class Trial:
+    """A fault, and the rings' losses in each run of it. `spread` is corosync's, in seconds."""
+
+    def __init__(self, fault, spread, losses):
+        self.fault, self.spread, self.runs = fault, spread, []
+        # Corosync's earliest report of each kind of loss: in this very fault, and also in longer ones.
+        self.corosync, self.at_worst = {}, {}
+        self.add(losses)
+
+    def add(self, losses, longer=0.0):
+        """Adds the losses of a run whose fault was `longer` than this one."""
+        self.runs.append(losses)
+        for ring in COROSYNC:
+            for kind, at in firsts(self.fault, losses[ring]).items():
+                if not longer:
+                    self.corosync[kind] = min(at, self.corosync.get(kind, at))
+                # What follows the end of the fault is later by as much.
+                at = min(at, max(self.fault.length, at - longer))
+                self.at_worst[kind] = min(at, self.at_worst.get(kind, at))
+
+    def worse(self, losses):
+        """Returns those of a ring's losses that corosync never reported, or only later."""
+        return {kind: at for kind, at in charges(self.fault, losses).items()
+                if at + self.spread < self.at_worst.get(kind, float("inf"))}
+
+    def cases(self):
+        """Returns at most one case for each of our rings."""
+        first, *repeats = self.runs
+        found = []
+        for ring in (it for it in first if it not in COROSYNC):
+            cases = [Case(self.fault, ring, kind, at, self.corosync.get(kind), at + 2 * self.spread < self.fault.shape.limit,
+                          sum(kind in self.worse(it.get(ring, [])) for it in repeats))
+                     for kind, at in self.worse(first[ring]).items()]
+            found += sorted(cases, key=lambda it: (it.counts(), it.recurred), reverse=True)[:1]
+        return found
+
+    def counts(self):
+        return any(it.counts() for it in self.cases())
+
+    def next_repeat(self):
+        """Returns by how many seconds the next repeat is longer; None if the verdict stands."""
+        done, cases = len(self.runs) - 1, self.cases()
+        is_open = not self.counts() and any(it.recurred for it in cases)
+        repeats = REPEATS + MORE_REPEATS * is_open
+        return repeats[done] * self.spread if cases and done < len(repeats) else None
