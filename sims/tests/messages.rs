@@ -143,6 +143,19 @@ fn a_leaving_node_sends_its_queue_first() {
 }
 
 #[test]
+fn another_member_resends_what_the_sender_has_no_path_for() {
+    for (from, to) in [(1, 3), (2, 1), (3, 2)] {
+        let mut c = ring_of(3);
+        let rings = c.rings(to).len();
+        c.cut_one_way(&[from], &[to]);
+        let message = c.multicast(from, 100);
+        c.pass(Duration::from_secs(1));
+        assert_eq!(c.delivered(to), [message]);
+        assert_eq!(c.rings(to).len(), rings);
+    }
+}
+
+#[test]
 fn a_node_that_loses_large_datagrams_leaves_the_ring() {
     // Fifty idle rotations instead of 2500, which take half an hour.
     let mut settings = Settings::new(3, 7);

@@ -13,7 +13,7 @@ use super::flow::Flow;
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
-use crate::wire::{RTR_MAX, RetransmitRequest, Token};
+use crate::wire::{ENCAPSULATED, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId, RingId};
 
 /// State kept between two token visits.
@@ -37,6 +37,9 @@ pub(super) struct Circulation {
     /// Consecutive times that the idle token came back after little more than `detect_pulse`; at most [`SHORT_RESTS_MIN`].
     #[cfg_attr(feature = "snapshot", serde(rename = "brisk"))]
     short_rests: u32,
+    /// The messages that this node resent at the previous visit.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    resent: Vec<u32>,
 }
 
 /// Number of short rests after which the representative is assumed to respect `detect_pulse`.
@@ -185,11 +188,15 @@ impl Circulation {
             self.flow.settle(&cx.timing, token);
         }
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
-        let answered = answer_requests(cx, token, window, allowed);
+        let answered = answer_requests(cx, token, window, allowed, &mut self.resent);
         allowed -= answered;
         let others = cx.timing.window_size.max(cx.timing.burst_max);
         let reserve = allowed.saturating_add(others).min(WINDOW_MAX);
-        if Seq(token.seq).follows(window.freed().plus(WINDOW_MAX - reserve)) {
+        if encapsulated == ENCAPSULATED {
+            // Recovery frees nothing, so with a reserve the last messages of a full old window would never be sent.
+            let used = Seq(token.seq).ahead_of(window.freed());
+            allowed = allowed.min((WINDOW_MAX - 1).saturating_sub(used));
+        } else if Seq(token.seq).follows(window.freed().plus(WINDOW_MAX - reserve)) {
             allowed = 0;
         }
         let mut sent = 0;
@@ -332,8 +339,17 @@ fn start_heartbeat(cx: &mut Context) {
     }
 }
 
-/// Resends up to `allowed` requested messages that this node has.
-fn answer_requests(cx: &mut Context, token: &mut Token, window: &Window, allowed: u32) -> u32 {
+/// Resends up to `allowed` requested messages that this node has, and notes them in `resent`.
+///
+/// A request that this node has just answered in vain stays in the token, since the next node may have a path that this one lacks.
+fn answer_requests(
+    cx: &mut Context,
+    token: &mut Token,
+    window: &Window,
+    allowed: u32,
+    resent: &mut Vec<u32>,
+) -> u32 {
+    let in_vain = core::mem::take(resent);
     let mut answered = 0;
     let ring_id: RingId = cx.ring_id;
     let mut again: Vec<Bytes> = Vec::new();
@@ -343,9 +359,10 @@ fn answer_requests(cx: &mut Context, token: &mut Token, window: &Window, allowed
             .filter(|_| request.ring_id == ring_id && answered < allowed);
         if let Some(stored) = held {
             again.push(stored.datagram.clone());
+            resent.push(request.seq);
             answered += 1;
         }
-        held.is_none()
+        held.is_none() || in_vain.contains(&request.seq)
     });
     for datagram in again {
         cx.stats.mcast_retx += 1;

@@ -221,6 +221,7 @@ mod tests {
     use alloc::vec;
 
     use super::super::RingConfig;
+    use super::super::window::WINDOW_MAX;
     use super::*;
     use crate::Instant;
 
@@ -253,5 +254,20 @@ mod tests {
             recovery.is_done(&cx, &mut token)
         });
         assert!(installed.is_some_and(|visits| visits > 30), "{installed:?}");
+    }
+
+    /// A node that has missed an early message keeps all later ones, until the senders stop.
+    #[test]
+    fn a_full_old_window_is_sent_again() {
+        let config = RingConfig::new(NodeId(1), vec![NodeId(1)]);
+        let mut cx = Context::new(config, 0, 0, Instant::ZERO);
+        let old = (1..=WINDOW_MAX - cx.timing.burst_max).map(|seq| (Seq(seq), Bytes::new()));
+        let mut retrans = Retrans(old.collect());
+        let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
+        let (mut token, mut window) = (Token::default(), Window::default());
+        for _ in 0..2000 {
+            circulation.exchange(&mut cx, &mut token, &mut window, &mut retrans, ENCAPSULATED);
+        }
+        assert_eq!(retrans.backlog(), 0);
     }
 }
