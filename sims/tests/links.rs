@@ -107,6 +107,36 @@ fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
     }
 }
 
+/// No early detection: the ring neither pings hosts nor heeds refusals.
+const LATE: &str = "  detect_refused: no\n  detect_unplugged: no\n  detect_unreachable: 0\n  detect_silence: 0\n  \
+                    detect_suspect_timeout: 0\n";
+
+#[test]
+fn a_ring_without_early_detection_survives_broken_paths_and_outages() {
+    let outage = "8s cut 3 <> 1,2; 10800ms heal";
+    for (links, fault) in [
+        (&TWO[..1], "8s cut 1 <> 2"),
+        (&TWO[..1], "8130ms cut 3 > 1"),
+        (&TWO[..1], outage),
+        (&TWO[..], "8s link 3 <> 1,2 cut only=0"),
+    ] {
+        let run = run(&conf(links, LATE), RINGWRIGHT, fault, 20);
+        assert_eq!(
+            [1, 2, 3].map(|node| rings(&run, node, 8)),
+            [0; 3],
+            "{fault}"
+        );
+    }
+}
+
+#[test]
+fn a_new_process_ends_the_wait_for_the_old_one() {
+    let script = "8s crash 3; 8100ms start 3";
+    let run = run(&conf(&["10.0.0"], LATE), RINGWRIGHT, script, 9);
+    assert_eq!(run.outcome.to_string(), TOGETHER);
+    assert_eq!(rings(&run, 1, 8), 2, "one without it, and one with it");
+}
+
 #[test]
 fn a_dead_relay_is_replaced() {
     for (cut, dead) in [(8000, 11_000), (8070, 11_030), (8140, 8900)] {

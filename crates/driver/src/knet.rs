@@ -8,6 +8,7 @@ mod socket;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use addresses::Addresses;
@@ -31,6 +32,8 @@ pub struct Knet {
     is_rekeying: bool,
     /// True once sockets have been bound.
     was_bound: bool,
+    /// The number of the last message on sockets that are closed. New ones go on from it, or peers would see a new process.
+    number: Arc<AtomicU32>,
     addresses: Addresses,
     /// Changed links, shared with the node's clone of this transport.
     pending: Arc<Mutex<Option<Links>>>,
@@ -64,6 +67,7 @@ impl Knet {
             },
             is_rekeying: false,
             was_bound: false,
+            number: Arc::default(),
             addresses: Addresses::default(),
             pending: Arc::default(),
         })

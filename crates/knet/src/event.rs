@@ -32,7 +32,17 @@ pub enum Input<'a> {
     Check(NodeId),
     /// A deadline of [`Knet::poll_timeout`](crate::Knet::poll_timeout) passed.
     Timeout,
-    /// The network reported that a datagram to this address did not arrive (ICMP: port, host or network unreachable).
+    /// The network reported that the port at this address is closed (ICMP). That may be forged, so it only starts a check: see
+    /// [`Output::Gone`].
+    Refused {
+        /// The link of the socket.
+        link: u8,
+        /// The address that a datagram was sent to.
+        to: IpAddr,
+        /// The beginning of that datagram, as the report quotes it; 16 bytes are enough.
+        quoted: &'a [u8],
+    },
+    /// This host can't send to this address, since the link has lost its socket. The link goes down at once.
     Unreachable {
         /// The link of the socket.
         link: u8,
@@ -101,6 +111,11 @@ pub enum Output {
     },
     /// The answer to an [`Input::Check`]: this node is reached through another member, so the ring must not take its host for dead.
     Relayed(NodeId),
+    /// This node's process is gone: its port is reported closed, no link to it is left, and it hasn't answered for at least
+    /// [`LinkHint::CHECK_TIME`](ringwright_totem::ring::LinkHint::CHECK_TIME).
+    Gone(NodeId),
+    /// A new process of this node has answered, and hasn't sent a message yet. The one before it is gone.
+    Restarted(NodeId),
     /// Something to log.
     Event(Event),
 }
@@ -163,12 +178,14 @@ pub enum Event {
 /// How a failed link was noticed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// No pong within the ping timeout.
+    /// A ping was unanswered for the ping timeout.
     PingTimeout,
     /// It carried messages and no pong arrived, while other links to the node answered.
     OthersAnswer,
-    /// The network reported that the node is unreachable or its port is closed.
+    /// The network reported that the node's port is closed, and no answer contradicted it.
     Refused,
+    /// This node's end of the link is gone.
+    NoSocket,
 }
 
 /// Why a datagram was dropped.

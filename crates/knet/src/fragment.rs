@@ -141,6 +141,7 @@ mod tests {
 
     fn fragment(seq: u16, fragments: u8, fragment: u8, payload: &[u8]) -> Data<'_> {
         Data {
+            epoch: 0,
             seq,
             compression: 0,
             broadcast: true,

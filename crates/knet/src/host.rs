@@ -3,12 +3,14 @@
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::net::IpAddr;
+use core::time::Duration;
 
 use bytes::Bytes;
 use ringwright_totem::{Instant, NodeId};
 
 use crate::LINKS_MAX;
 use crate::config::Config;
+use crate::fresh::{Numbers, Questions};
 use crate::inbox::Inbox;
 use crate::link::{Link, Redundancy};
 use crate::packet::Route;
@@ -45,6 +47,7 @@ pub(crate) struct Host {
     /// The link that the last message took.
     turn: u8,
     pub(crate) inbox: Inbox,
+    pub(crate) numbers: Numbers,
     /// Oldest first; empty unless there are several paths.
     recent: VecDeque<Recent>,
     /// The routes that the node advertises. Empty for a node that runs corosync.
@@ -57,6 +60,10 @@ pub(crate) struct Host {
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
+    /// Pings through a relay: those without an answer, when the last one left, and when the last answered one did.
+    pub(crate) relay_questions: Questions,
+    pub(crate) relay_asked: Option<Instant>,
+    pub(crate) relay_answered: Option<Instant>,
     /// True if the node has sent a message while this one waited to join.
     pub(crate) has_sent: bool,
 }
@@ -68,12 +75,16 @@ impl Host {
             links: Vec::new(),
             turn: u8::MAX,
             inbox: Inbox::default(),
+            numbers: Numbers::default(),
             recent: VecDeque::new(),
             routes: BTreeMap::new(),
             detour: None,
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,
             checked: None,
+            relay_questions: Questions::default(),
+            relay_asked: None,
+            relay_answered: None,
             has_sent: false,
         }
     }
@@ -153,15 +164,20 @@ impl Host {
 
     /// Returns whether there are other paths to the node beside a link.
     pub(crate) fn redundancy(&self, number: u8) -> Redundancy {
-        let mut up = self.links.iter().filter(|link| link.is_up);
-        match up.next() {
-            None => Redundancy::Unreachable,
-            Some(first) if first.number == number && up.next().is_none() => match self.detour {
-                None => Redundancy::OnlyLink,
-                Some(_) => Redundancy::Redundant,
-            },
-            Some(_) => Redundancy::Redundant,
+        let up = || self.links.iter().filter(|link| link.is_up);
+        if up().all(|link| link.number != number && link.is_failing()) {
+            Redundancy::Unreachable
+        } else if up().all(|link| link.number == number) && self.detour.is_none() {
+            Redundancy::OnlyLink
+        } else {
+            Redundancy::Redundant
         }
+    }
+
+    /// Returns the longest time that an answer may take on a link that is up.
+    pub(crate) fn patience(&self) -> Duration {
+        let up = self.links.iter().filter(|link| link.is_up);
+        up.map(Link::patience).max().unwrap_or_default()
     }
 
     /// Returns when the next ping is due on these links, which have just carried a message.
@@ -215,6 +231,7 @@ impl Host {
     /// Resets the message state, since the node may come back as another process.
     pub(crate) fn forget(&mut self) {
         self.inbox = Inbox::default();
+        self.numbers.close();
         self.recent.clear();
         self.routes.clear();
     }

@@ -6,13 +6,15 @@ use alloc::vec::Vec;
 use crate::fragment::{Progress, Reassembly};
 use crate::outbox::read_clock;
 use crate::packet::{Data, Ping};
-use crate::seen::{Seen, SenderState, Verdict};
+use crate::seen::{Seen, WINDOW};
 use crate::{DropReason, compress};
 
 /// Receives the messages of one node. A node has one for each peer; a tool that reads a capture has one for each pair of nodes.
 #[derive(Debug, Default)]
 pub struct Inbox {
     seen: Seen,
+    /// The whole number of the last message; the window knows only the lower half.
+    number: u32,
     reassembly: Reassembly,
 }
 
@@ -31,16 +33,19 @@ impl Inbox {
     /// Receives a message or a fragment.
     ///
     /// # Errors
-    /// [`DropReason::Misdirected`] for the frames of network devices, [`DropReason::Replayed`] for a number outside the window,
-    /// [`DropReason::Malformed`] for a fragment that contradicts earlier ones, and [`DropReason::Compression`].
+    /// [`DropReason::Misdirected`] for the frames of network devices, [`DropReason::Malformed`] for a fragment that contradicts
+    /// earlier ones, and [`DropReason::Compression`].
     pub fn take<'a>(&mut self, data: &Data<'a>) -> Result<Received<'a>, DropReason> {
         if data.channel != 0 {
             return Err(DropReason::Misdirected);
         }
-        match self.seen.check(data.seq) {
-            Verdict::New => {}
-            Verdict::Duplicate => return Ok(Received::Copy),
-            Verdict::Stale => return Err(DropReason::Replayed),
+        let before = core::mem::replace(&mut self.number, data.number());
+        // Numbers that are far apart may have the same lower half.
+        if before.abs_diff(self.number) > 2 * u32::from(WINDOW) {
+            self.reset();
+        }
+        if !self.seen.is_new(data.seq) {
+            return Ok(Received::Copy);
         }
         let message = if data.fragments == 1 {
             Cow::Borrowed(data.payload)
@@ -60,8 +65,8 @@ impl Inbox {
     }
 
     /// Handles a ping, which tells the sender's current sequence number, and whether it has restarted.
-    pub fn ping(&mut self, ping: Ping) -> SenderState {
-        self.seen.ping(read_clock(ping.time), ping.seq)
+    pub fn ping(&mut self, ping: Ping) {
+        self.seen.ping(read_clock(ping.time), ping.seq);
     }
 
     /// Accepts any sequence number, since the node may come back as another process.
@@ -96,6 +101,7 @@ mod tests {
     fn fragments_from_before_a_restart_are_not_joined_with_new_ones() {
         let half = |fragment, payload| Data {
             seq: 7,
+            epoch: 0,
             compression: 0,
             broadcast: true,
             fragments: 2,
@@ -110,8 +116,9 @@ mod tests {
             time: [0; 16],
             seq: 0,
             timed: true,
+            number: 0,
         };
-        assert_eq!(inbox.ping(ping), SenderState::Restarted);
+        inbox.ping(ping);
         assert_eq!(inbox.take(&half(1, b"all ")), Ok(Received::Fragment));
         assert_eq!(
             inbox.take(&half(2, b"new")),

@@ -13,7 +13,8 @@
 //! | start | [`Slots::new`] with the credentials and 32 bytes of the system's randomness, then [`Knet::new`] |
 //! | a datagram arrived on the socket of a link | [`Input::Datagram`] with the receive buffer itself: it is decrypted in place |
 //! | the ring transmits | [`Input::Send`] for each message, with the same [`Target`](ringwright_totem::Target) |
-//! | the socket's error queue holds a port, host or network that can't be reached | [`Input::Unreachable`] |
+//! | the socket's error queue holds a closed port; ignore other ICMP errors, also where a call returns them | [`Input::Refused`] |
+//! | the socket of a link is gone | [`Input::Unreachable`] for each address on the link |
 //! | the kernel refuses a datagram as too long (`EMSGSIZE`) | [`Input::TooLong`] with the MTU from the error queue |
 //! | the deadline of [`Knet::poll_timeout`] has passed; poll it after each input | [`Input::Timeout`] |
 //! | the configuration changed: nodes, addresses, priorities, timers | [`Input::Reconfigure`]; open and close sockets yourself |
@@ -81,6 +82,7 @@ mod config;
 pub mod crypto;
 mod event;
 mod fragment;
+mod fresh;
 mod host;
 mod inbox;
 mod knet;
@@ -89,6 +91,7 @@ mod mtu;
 mod outbox;
 pub mod packet;
 mod policy;
+mod round_trip;
 mod seen;
 mod stats;
 
@@ -98,7 +101,6 @@ pub use event::{Cause, DropReason, Event, Input, Output, Rejected, Rekey};
 pub use inbox::{Inbox, Received};
 pub use knet::{Knet, MESSAGE_LEN_MAX};
 pub use packet::LINKS_MAX;
-pub use seen::SenderState;
 pub use stats::{Latency, LinkStats, LinkStatus, PacketType, Stats, Traffic, TrafficByType};
 
 /// The examples of the README are tests.

@@ -4,25 +4,32 @@
 //!          pong count + 1 pongs
 //!   down ──────────────────────► up
 //!        ◄──────────────────────
-//!    no pong within the timeout; port unreachable; other links answer while this one, with messages in flight, doesn't
+//!    a ping is unanswered for the timeout; the port is closed; other links answer while this one, with messages in flight, doesn't
 //! ```
+//!
+//! The times below are minimums. No ping is repeated before its answer is late by the measured round trip, and a silence takes several
+//! unanswered pings, so both grow with a slow network or machine. Time in which this process didn't run isn't counted.
 
 use core::net::SocketAddr;
 use core::time::Duration;
 
 use ringwright_totem::Instant;
+use ringwright_totem::ring::LinkHint;
 
+use crate::Cause;
 use crate::config::LinkTiming;
+use crate::fresh::Questions;
 use crate::mtu::Discovery;
+use crate::round_trip::RoundTrip;
 use crate::stats::LinkStats;
 
 /// Ping interval of a busy link if there is another path to the node.
-const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// The same for a link that carries little more than an idle ring's token. The ping leaves with the next message, which saves a wakeup.
 const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(350);
 /// Messages between two pings that make a link busy.
 const BUSY: u32 = 4;
-/// Ping interval while an answer is missing and there is another path.
+/// First ping interval while an answer is missing and there is another path. It doubles, unless other links answer meanwhile.
 const FAST_PING_INTERVAL: Duration = Duration::from_millis(3);
 /// Number of fast pings before the interval grows again.
 const FAST_PINGS_MAX: u32 = 50;
@@ -36,19 +43,32 @@ const SUSPECT_PINGS: u32 = 4;
 /// Number of answers on other links after which a silent one is declared down.
 const EVIDENCE: u32 = 12;
 /// Slower answers are no evidence: the node, or this one, may have been paused.
-pub(crate) const PROMPT_LATENCY: Duration = Duration::from_millis(15);
+const PROMPT_LATENCY: Duration = Duration::from_millis(15);
 /// A lost ping is repeated after this fraction of the ping interval, so that packet loss alone brings no link down.
 const REPEAT_PART: u32 = 16;
+/// Longest ping interval of a link that is coming up, while no other one works: a long token timeout needn't delay a node that starts.
+const RISING_INTERVAL: Duration = Duration::from_millis(60);
+/// Number of ping timeouts for which a link that fell silent is missed. libknet keeps a new link up for that long.
+const MISSED_TIMEOUTS: u32 = 10;
+/// Number of ping timeouts without a report of a closed port, after a false one, before the next is checked.
+const DEAF_TIMEOUTS: u32 = 2;
 
 /// The availability of other paths to a node, apart from one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Redundancy {
-    /// No path to the node works.
+    /// This link is down, and no other one answers.
     Unreachable,
     /// This link is the only path.
     OnlyLink,
     /// There are other paths.
     Redundant,
+}
+
+/// The check of a report that the node's port is closed.
+#[derive(Clone, Copy, Debug)]
+struct Refusal {
+    since: Instant,
+    until: Instant,
 }
 
 /// One link to one node.
@@ -61,12 +81,24 @@ pub(crate) struct Link {
     pub(crate) is_up: bool,
     /// Pongs since the link went down.
     pongs: u32,
-    /// When the last ping left.
+    /// When the first ping left, and the last.
+    first_ping: Option<Instant>,
     pinged: Option<Instant>,
     /// When the newest answered ping left.
     answered: Option<Instant>,
-    /// When the last answer arrived, or the link came up.
-    ponged: Instant,
+    questions: Questions,
+    round_trip: RoundTrip,
+    /// True if only a new answer can tell whether the node has restarted.
+    is_doubted: bool,
+    /// Until then a link that is down is pinged often, and one pong is enough if there is no other path.
+    missed_until: Instant,
+    refusal: Option<Refusal>,
+    /// Until then reports of a closed port are ignored.
+    deaf_until: Instant,
+    /// When the port was last reported closed.
+    reported: Option<Instant>,
+    /// When the first answered ping left.
+    first_answered: Option<Instant>,
     /// When the last packet arrived.
     heard: Instant,
     /// Pings since the last answer, and when the first of them left.
@@ -98,9 +130,17 @@ impl Link {
             timing,
             is_up: false,
             pongs: 0,
+            first_ping: None,
             pinged: None,
             answered: None,
-            ponged: now,
+            questions: Questions::default(),
+            round_trip: RoundTrip::default(),
+            is_doubted: false,
+            missed_until: Instant::ZERO,
+            refusal: None,
+            deaf_until: Instant::ZERO,
+            reported: None,
+            first_answered: None,
             heard: now,
             unanswered: 0,
             unanswered_since: now,
@@ -113,51 +153,89 @@ impl Link {
         }
     }
 
+    /// Returns the time after which an answer is late; at most so long that a silence is noticed well before the ping timeout.
+    pub(crate) fn patience(&self) -> Duration {
+        self.round_trip.limit().min(self.timing.ping_timeout / 4)
+    }
+
+    /// Returns true if an answer was as quick as usual.
+    pub(crate) fn is_prompt(&self, latency: Duration) -> bool {
+        latency <= PROMPT_LATENCY.max(self.stats.latency.mean * 2)
+    }
+
     /// Returns when the next ping is due.
     pub(crate) fn next_ping(&self, redundancy: Redundancy) -> Instant {
         let Some(pinged) = self.pinged else {
             return Instant::ZERO;
         };
+        if let Some(Refusal { since, until }) = self.refusal.filter(|_| self.pongs > 0) {
+            // Only one more: a host sends few reports, and the next one may be needed.
+            let half = since + (until - since) / 2;
+            return if pinged < half { half } else { until };
+        }
         let interval = self.timing.ping_interval;
-        let latency = self.stats.latency.mean * 2;
-        let repeat = (interval / REPEAT_PART).max(latency).min(interval);
+        let repeat = interval / REPEAT_PART;
         let is_redundant = redundancy == Redundancy::Redundant;
-        let check = match self.carried {
-            _ if self.load >= BUSY => CHECK_INTERVAL.min(interval),
-            Some(at) if at >= pinged + IDLE_CHECK_INTERVAL => IDLE_CHECK_INTERVAL.min(interval),
-            _ => interval,
-        };
+        let is_idle_due = self
+            .carried
+            .is_some_and(|at| at >= pinged + IDLE_CHECK_INTERVAL);
         let wait = match (self.is_up, self.unanswered) {
-            (true, 0) if is_redundant => check,
+            (true, 0) if is_redundant && self.load >= BUSY => CHECK_INTERVAL,
+            (true, 0) if is_redundant && is_idle_due => IDLE_CHECK_INTERVAL,
             (true, 0) => interval,
-            (true, 1..=FAST_PINGS_MAX) if is_redundant && self.carried.is_some() => {
-                FAST_PING_INTERVAL.max(latency).min(repeat)
+            (true, _) if is_redundant && self.carried.is_some() => {
+                self.retry_after(pinged).min(repeat)
             }
             (true, _) => repeat,
-            // A new node is reached soon; a link that failed beside working ones must prove itself for longer.
-            (false, _) if redundancy == Redundancy::Unreachable && self.heard >= pinged => repeat,
+            // A link that failed beside working ones must prove itself for longer.
+            (false, _) if redundancy != Redundancy::Unreachable => interval,
+            (false, _) if self.heard >= pinged && !self.is_ready() => repeat.min(RISING_INTERVAL),
+            (false, _) if self.heard >= pinged || self.is_missed(pinged) => repeat,
             (false, _) => interval,
         };
-        pinged + wait
+        let wait = if self.is_up && self.is_doubted {
+            wait.min(CHECK_INTERVAL)
+        } else {
+            wait
+        };
+        pinged + wait.max(self.patience()).min(interval)
+    }
+
+    /// Returns the time between an unanswered ping and the next: as long as the silence so far, or until it becomes significant.
+    fn retry_after(&self, pinged: Instant) -> Duration {
+        if self.evidence > 0 && self.unanswered <= FAST_PINGS_MAX {
+            return FAST_PING_INTERVAL;
+        }
+        let since = self.unanswered_since;
+        let marks = [
+            self.heard.max(since) + SUSPECT_SILENCE,
+            since + DETOUR_SILENCE,
+        ];
+        let ahead = marks.into_iter().filter(|&mark| mark > pinged);
+        let wait = ahead.fold(pinged - since, |wait, mark| wait.min(mark - pinged));
+        wait.max(FAST_PING_INTERVAL)
     }
 
     /// Returns when the link goes down unless a pong arrives.
     pub(crate) fn down_at(&self) -> Option<Instant> {
-        let wait = self.timing.ping_timeout + self.stats.latency.mean * 2;
-        self.is_up.then(|| self.ponged + wait)
+        let wait = self.timing.ping_timeout + self.patience() * 2;
+        (self.is_up && self.unanswered > 0).then(|| self.unanswered_since + wait)
     }
 
-    /// This process was paused and received no answers: the link has at least half of the timeout left to answer.
-    pub(crate) fn on_pause(&mut self, now: Instant) {
-        let half = self.timing.ping_timeout / 2;
-        let since = Duration::from_nanos(now.as_nanos()).saturating_sub(half);
-        self.ponged = self.ponged.max(Instant::ZERO + since);
-        self.unanswered = 0;
+    /// This process didn't run for this long, and neither did the node if they share a machine.
+    pub(crate) fn on_pause(&mut self, now: Instant, pause: Duration) {
+        self.unanswered_since = now.min(self.unanswered_since + pause);
         self.evidence = 0;
+        if let Some(refusal) = &mut self.refusal {
+            refusal.until = refusal.until + pause;
+        }
     }
 
     pub(crate) fn ping(&mut self, now: Instant) {
+        self.first_ping.get_or_insert(now);
         self.pinged = Some(now);
+        self.questions.ask(now);
+        self.is_doubted = false;
         self.load = 0;
         if self.unanswered == 0 {
             self.unanswered_since = now;
@@ -165,28 +243,98 @@ impl Link {
         self.unanswered = self.unanswered.saturating_add(1);
     }
 
-    /// A pong arrived for the ping that left at `sent`. Returns the latency, or `None` if the pong is a duplicate, too old or forged.
-    pub(crate) fn pong(&mut self, now: Instant, sent: Instant) -> Option<Duration> {
-        let is_newest = self.answered.is_none_or(|newest| sent > newest);
-        let is_known = self.pinged.is_some_and(|last| sent <= last);
-        if !is_newest || !is_known {
-            return None;
+    /// A pong arrived for the ping that left at `sent`. Returns false if there was no such ping, or a later one has been answered.
+    pub(crate) fn pong(&mut self, now: Instant, sent: Instant) -> bool {
+        if !self.questions.answer(sent) {
+            return false;
         }
         let latency = now - sent;
         self.answered = Some(sent);
-        self.hear(now);
-        if latency > self.timing.ping_timeout {
-            return None;
+        self.first_answered.get_or_insert(sent);
+        // As in libknet, late answers keep a link up, but don't bring it up.
+        if !self.is_up && latency > self.timing.ping_timeout {
+            return true;
         }
         self.unanswered = 0;
         self.is_resent = false;
-        self.ponged = now;
         self.pongs = self.pongs.saturating_add(1);
         // Pings that waited for the path to return say nothing about its latency.
+        if self.is_up {
+            self.round_trip.add(latency);
+        } else {
+            self.round_trip = RoundTrip::new(latency);
+        }
         if self.is_up || self.stats.ups == 0 {
             self.stats.latency.add(latency, self.timing.ping_precision);
         }
-        Some(latency)
+        true
+    }
+
+    /// The node may have restarted: pings it soon.
+    pub(crate) fn doubt(&mut self) {
+        self.is_doubted = true;
+    }
+
+    /// The node's port is reported closed. Returns true if that starts a check.
+    pub(crate) fn refuse(&mut self, now: Instant) -> bool {
+        self.reported = Some(now);
+        if now < self.deaf_until {
+            self.turn_deaf(now);
+            return false;
+        }
+        let wait = LinkHint::CHECK_TIME.max(self.round_trip.limit() * 2);
+        let (since, until) = (now, now + wait);
+        let is_new = self.refusal.is_none();
+        self.refusal.get_or_insert(Refusal { since, until });
+        is_new
+    }
+
+    /// Returns true if the port was ever reported closed.
+    pub(crate) fn was_refused(&self) -> bool {
+        self.reported.is_some()
+    }
+
+    /// Returns true if the very first ping was answered.
+    pub(crate) fn answered_first(&self) -> bool {
+        self.first_answered.is_some() && self.first_answered == self.first_ping
+    }
+
+    /// Returns when the report that is being checked will be believed.
+    pub(crate) fn refused_at(&self) -> Option<Instant> {
+        self.refusal.map(|refusal| refusal.until)
+    }
+
+    /// Ends a check that is due by `until`, and returns when it began.
+    pub(crate) fn end_check(&mut self, until: Instant) -> Option<Instant> {
+        let ended = self.refusal.take_if(|refusal| refusal.until <= until);
+        ended.map(|refusal| refusal.since)
+    }
+
+    /// The node has answered the ping that left at `sent`, so earlier reports of a closed port are false.
+    pub(crate) fn overrule(&mut self, now: Instant, sent: Instant) {
+        let overruled = self.refusal.take_if(|refusal| refusal.since <= sent);
+        // Otherwise a stream of them would meet the node in one of its slow moments.
+        if overruled.is_some() && self.is_up {
+            self.turn_deaf(now);
+        }
+    }
+
+    fn turn_deaf(&mut self, now: Instant) {
+        self.deaf_until = now + self.timing.ping_timeout * DEAF_TIMEOUTS;
+    }
+
+    /// The node has restarted, which explains the reports of a closed port.
+    pub(crate) fn on_restart(&mut self) {
+        self.deaf_until = Instant::ZERO;
+    }
+
+    /// The link worked until now, and may do so again at any moment.
+    pub(crate) fn miss(&mut self, now: Instant) {
+        self.missed_until = now + self.timing.ping_timeout * MISSED_TIMEOUTS;
+    }
+
+    pub(crate) fn is_missed(&self, now: Instant) -> bool {
+        !self.is_up && now < self.missed_until
     }
 
     /// Returns the number of pongs since the link went down.
@@ -201,7 +349,7 @@ impl Link {
 
     /// Returns true if the node has answered a ping, and was heard a moment ago.
     pub(crate) fn is_answering(&self, now: Instant) -> bool {
-        self.pongs > 0 && now - self.heard < self.timing.ping_interval / 4
+        self.pongs > 0 && now - self.heard < self.timing.ping_interval / 4 + self.patience() * 2
     }
 
     /// Returns true if the node has got enough pongs to bring up its end of the link.
@@ -211,14 +359,20 @@ impl Link {
 
     pub(crate) fn bring_up(&mut self, now: Instant) {
         self.is_up = true;
-        self.ponged = now;
+        self.unanswered_since = now;
         self.is_resent = false;
         self.evidence = 0;
         self.stats.ups += 1;
         self.stats.unreadable = 0;
     }
 
-    pub(crate) fn take_down(&mut self) {
+    pub(crate) fn take_down(&mut self, now: Instant, cause: Cause) {
+        if cause == Cause::Refused {
+            self.missed_until = now;
+        } else {
+            self.miss(now);
+        }
+        self.deaf_until = now;
         self.is_up = false;
         self.pongs = 0;
         self.unanswered = 0;
@@ -254,7 +408,7 @@ impl Link {
     /// Returns true if messages should also take another link: nothing arrives, or pings have been unanswered for long.
     pub(crate) fn is_suspect(&self, now: Instant) -> bool {
         let is_quiet = now - self.heard.max(self.unanswered_since) >= SUSPECT_SILENCE;
-        self.unanswered >= SUSPECT_PINGS && (is_quiet || self.is_silent(now))
+        self.is_failing() && (is_quiet || self.is_silent(now))
     }
 
     /// Returns true if messages should also take a detour over another member.
@@ -262,9 +416,14 @@ impl Link {
         self.is_silent_for(now, DETOUR_SILENCE)
     }
 
+    /// Returns true if several pings in a row are unanswered.
+    pub(crate) fn is_failing(&self) -> bool {
+        self.unanswered >= SUSPECT_PINGS
+    }
+
     /// Returns true if pings have been unanswered for this long.
     pub(crate) fn is_silent_for(&self, now: Instant, time: Duration) -> bool {
-        self.unanswered >= SUSPECT_PINGS && now - self.unanswered_since >= time
+        self.is_failing() && now - self.unanswered_since >= time
     }
 
     /// Another link to the node answered promptly. Returns true if this one must be dead.

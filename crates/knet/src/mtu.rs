@@ -117,10 +117,16 @@ impl Discovery {
         if let Some(trial) = &mut self.trial {
             if trial.attempts < ATTEMPTS {
                 trial.attempts += 1;
-                self.next_trial = now + wait.max(WAIT_MIN);
+                // A size that got through before is more likely late than lost.
+                let doublings = if trial.aim <= self.good {
+                    trial.attempts - 1
+                } else {
+                    0
+                };
+                self.next_trial = now + wait.max(WAIT_MIN) * (1 << doublings);
                 return Some(trial.aim);
             }
-            if answered < trial.since {
+            if answered <= trial.since {
                 self.next_trial = now + wait.max(WAIT_MIN) * 4;
                 return Some(trial.aim);
             }

@@ -90,6 +90,7 @@ impl Outbox {
             time: clock(now),
             seq,
             timed,
+            number: 0,
         };
         let bytes = self.seal(Body::Ping(ping), |_| ());
         link.ping(now);
@@ -97,8 +98,8 @@ impl Outbox {
         self.transmit(link, PacketType::Ping, bytes);
     }
 
-    pub(crate) fn pong(&mut self, link: &mut Link, ping: Ping) {
-        let bytes = self.seal(Body::Pong(ping), |_| ());
+    pub(crate) fn pong(&mut self, link: &mut Link, ping: Ping, number: u32) {
+        let bytes = self.seal(Body::Pong(Ping { number, ..ping }), |_| ());
         link.stats.sent.pong.add(bytes.len());
         self.transmit(link, PacketType::Pong, bytes);
     }

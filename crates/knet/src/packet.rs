@@ -5,15 +5,17 @@
 //! | 0 | u8 | version, 1 |
 //! | 1 | u8 | type: 0x00 data, 0x81 ping, 0x82 pong, 0x83 MTU probe, 0x84 its reply; ringwright's own, which libknet ignores: 0x86 routes, 0x87 detour, 0x88 relayed ping |
 //! | 2 | u16 | the node that sends the packet |
-//! | 4 | 2 | 0; newer versions of libknet put the protocol versions here that they support |
-//! | 6 | | data: seq u16, compression u8, 0, broadcast u8, fragments u8, fragment u8, channel u8, then the message or a part of it |
-//! | 6 | | ping, pong: link u8, time 16 bytes, seq u16, timed u8 |
+//! | 4 | u8 | 0; newer versions of libknet put the highest protocol version here that they support |
+//! | 5 | u8 | 0; in data and detours, the epoch's high byte |
+//! | 6 | | data: seq u16, compression u8, the epoch's low byte, broadcast u8, fragments u8, fragment u8, channel u8, then the message or a part of it |
+//! | 6 | | ping, pong: link u8, time 16 bytes, seq u16, timed u8; ringwright's pong then has a number u32 |
 //! | 6 | | probe, reply: link u8, size 2 bytes; a probe then has zeros up to the size it tries |
-//! | 6 | | routes: link u8, which libknet checks before it looks at the type, then for each node its id u16, hops u8, payload u16 |
+//! | 6 | | routes: link u8, which libknet checks before it looks at the type, number u32, then for each node its id u16, hops u8, payload u16 |
 //! | 6 | | detour: destination u16, origin u16, hops u8, 0, then as data from offset 6 on |
-//! | 6 | | relayed ping: destination u16, origin u16, hops u8, answer u8, time u64 |
+//! | 6 | | relayed ping: destination u16, origin u16, hops u8, answer u8, time u64, number u32 |
 //!
-//! Numbers are in network byte order, except for `time` and `size`, which only their sender reads.
+//! Numbers are in network byte order, except for `time` and `size`, which only their sender reads. Epochs and numbers are
+//! ringwright's own: libknet sends zeros in these places, and ignores them.
 
 use alloc::vec::Vec;
 
@@ -23,7 +25,7 @@ pub const LINKS_MAX: usize = 8;
 const VERSION: u8 = 1;
 /// Length of the header that all packets share, in bytes.
 pub(crate) const HEADER_LEN: usize = 6;
-/// Length of a ping and of a pong, in bytes.
+/// Length of a ping and of libknet's pong, in bytes.
 pub const PING_LEN: usize = 26;
 /// Length of the reply to a probe, in bytes.
 pub(crate) const REPLY_LEN: usize = 9;
@@ -63,6 +65,8 @@ pub enum Body<'a> {
 pub struct Data<'a> {
     /// Sequence number over all of the sender's messages, whatever their destination; the same in all fragments and copies. Never 0.
     pub seq: u16,
+    /// Random when the sender starts, and one more whenever `seq` wraps. 0 from libknet.
+    pub epoch: u16,
     /// Model with which the whole message is compressed; 0 for none.
     pub compression: u8,
     /// True if the message goes to all nodes. A starting node takes any other message for a token.
@@ -88,6 +92,8 @@ pub struct Ping {
     pub seq: u16,
     /// False for the extra ping that goes out every 8191 messages.
     pub timed: bool,
+    /// In a pong, the latest [`Data::number`] of the node that answers. 0 in pings, and from libknet.
+    pub number: u32,
 }
 
 /// Contents of a probe and of its reply.
@@ -106,6 +112,8 @@ pub struct Probe {
 pub struct Routes<'a> {
     /// The link's number, 0 to 7.
     pub link: u8,
+    /// Counts with the sender's messages: see [`Data::number`].
+    pub number: u32,
     /// Routes, encoded by [`Route::encode`].
     pub routes: &'a [[u8; 5]],
 }
@@ -150,6 +158,8 @@ pub struct RelayedPing {
     pub is_answer: bool,
     /// The clock of the node that asks, in nanoseconds; the answer repeats it.
     pub time: u64,
+    /// The latest [`Data::number`] of its origin.
+    pub number: u32,
 }
 
 /// Why bytes aren't a valid packet.
@@ -171,9 +181,9 @@ pub enum Malformed {
 }
 
 impl<'a> Packet<'a> {
-    /// Decodes a packet. Bytes after a ping or a pong are ignored, and so are the filler's contents.
+    /// Decodes a packet. Bytes after a packet of fixed length are ignored, and so are the filler's contents.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
-        let (&[version, kind, high, low, _, _], rest) =
+        let (&[version, kind, high, low, _, epoch], rest) =
             bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
         if version != VERSION {
             return Err(Malformed::Version(version));
@@ -183,13 +193,13 @@ impl<'a> Packet<'a> {
             return Err(Malformed::Zero);
         }
         let body = match kind {
-            0x00 => Body::Data(Data::decode(rest)?),
+            0x00 => Body::Data(Data::decode(epoch, rest)?),
             0x81 => Body::Ping(Ping::decode(rest)?),
             0x82 => Body::Pong(Ping::decode(rest)?),
             0x83 => Body::Probe(Probe::decode(rest)?),
             0x84 => Body::Reply(Probe::decode(rest)?),
             0x86 => Body::Routes(Routes::decode(rest)?),
-            0x87 => Body::Detour(Detour::decode(rest)?),
+            0x87 => Body::Detour(Detour::decode(epoch, rest)?),
             0x88 => Body::RelayedPing(RelayedPing::decode(rest)?),
             _ => return Err(Malformed::Type(kind)),
         };
@@ -209,13 +219,18 @@ impl<'a> Packet<'a> {
             Body::Detour(_) => 0x87,
             Body::RelayedPing(_) => 0x88,
         };
-        to.extend_from_slice(&[VERSION, kind, high, low, 0, 0]);
+        let [epoch, _] = match self.body {
+            Body::Data(data) | Body::Detour(Detour { data, .. }) => data.epoch.to_be_bytes(),
+            _ => [0; 2],
+        };
+        to.extend_from_slice(&[VERSION, kind, high, low, 0, epoch]);
         match &self.body {
             Body::Data(data) => data.encode(to),
             Body::Ping(ping) | Body::Pong(ping) => ping.encode(to),
             Body::Probe(probe) | Body::Reply(probe) => probe.encode(to),
             Body::Routes(routes) => {
                 to.push(routes.link);
+                to.extend_from_slice(&routes.number.to_be_bytes());
                 to.extend_from_slice(routes.routes.as_flattened());
             }
             Body::Detour(detour) => detour.encode(to),
@@ -225,13 +240,22 @@ impl<'a> Packet<'a> {
 }
 
 impl<'a> Data<'a> {
-    fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
+    /// Returns the message's number, by which replays are recognised: `epoch`, then `seq`. 0 for a message of libknet.
+    #[must_use]
+    pub fn number(&self) -> u32 {
+        match self.epoch {
+            0 => 0,
+            epoch => u32::from(epoch) << 16 | u32::from(self.seq),
+        }
+    }
+
+    fn decode(epoch_high: u8, bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (
             &[
                 s0,
                 s1,
                 compression,
-                _,
+                epoch_low,
                 broadcast,
                 fragments,
                 fragment,
@@ -249,6 +273,7 @@ impl<'a> Data<'a> {
         }
         Ok(Self {
             seq,
+            epoch: u16::from_be_bytes([epoch_high, epoch_low]),
             compression,
             broadcast: broadcast != 0,
             fragments,
@@ -261,7 +286,8 @@ impl<'a> Data<'a> {
     fn encode(&self, to: &mut Vec<u8>) {
         let [s0, s1] = self.seq.to_be_bytes();
         let broadcast = u8::from(self.broadcast);
-        to.extend_from_slice(&[s0, s1, self.compression, 0, broadcast]);
+        let [_, epoch_low] = self.epoch.to_be_bytes();
+        to.extend_from_slice(&[s0, s1, self.compression, epoch_low, broadcast]);
         to.extend_from_slice(&[self.fragments, self.fragment, self.channel]);
         to.extend_from_slice(self.payload);
     }
@@ -271,12 +297,13 @@ impl Ping {
     fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (&[link], rest) = bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
         let (&time, rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
-        let (&[s0, s1, timed], _) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
+        let (&[s0, s1, timed], rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
             link: checked(link)?,
             time,
             seq: u16::from_be_bytes([s0, s1]),
             timed: timed != 0,
+            number: rest.first_chunk().copied().map_or(0, u32::from_be_bytes),
         })
     }
 
@@ -285,6 +312,9 @@ impl Ping {
         to.extend_from_slice(&self.time);
         to.extend_from_slice(&self.seq.to_be_bytes());
         to.push(u8::from(self.timed));
+        if self.number != 0 {
+            to.extend_from_slice(&self.number.to_be_bytes());
+        }
     }
 }
 
@@ -308,8 +338,10 @@ impl Probe {
 impl<'a> Routes<'a> {
     fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&[link], rest) = bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
+        let (&number, rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
             link: checked(link)?,
+            number: u32::from_be_bytes(number),
             routes: rest.as_chunks().0,
         })
     }
@@ -349,9 +381,9 @@ impl Relaying {
 }
 
 impl<'a> Detour<'a> {
-    fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
+    fn decode(epoch_high: u8, bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (relaying, _, rest) = Relaying::decode(bytes)?;
-        let data = Data::decode(rest)?;
+        let data = Data::decode(epoch_high, rest)?;
         Ok(Self { relaying, data })
     }
 
@@ -364,16 +396,19 @@ impl<'a> Detour<'a> {
 impl RelayedPing {
     fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
         let (relaying, answer, rest) = Relaying::decode(bytes)?;
+        let (&time, rest) = rest.split_first_chunk().ok_or(Malformed::Truncated)?;
         Ok(Self {
             relaying,
             is_answer: answer != 0,
-            time: u64::from_be_bytes(*rest.first_chunk().ok_or(Malformed::Truncated)?),
+            time: u64::from_be_bytes(time),
+            number: u32::from_be_bytes(*rest.first_chunk().ok_or(Malformed::Truncated)?),
         })
     }
 
     fn encode(&self, to: &mut Vec<u8>) {
         self.relaying.encode(self.is_answer.into(), to);
         to.extend_from_slice(&self.time.to_be_bytes());
+        to.extend_from_slice(&self.number.to_be_bytes());
     }
 }
 

@@ -10,6 +10,8 @@ use crate::link::Link;
 pub(crate) struct LinkSet(u8);
 
 impl LinkSet {
+    pub(crate) const ALL: Self = Self(u8::MAX);
+
     pub(crate) fn has(self, link: u8) -> bool {
         self.0 & (1 << link) != 0
     }

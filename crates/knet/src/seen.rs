@@ -1,13 +1,10 @@
-//! The replay window: which of a node's messages have arrived.
+//! Which of a node's messages have arrived, since a message may arrive over several links.
 //!
-//! A message may arrive over several links, and an attacker can replay recorded datagrams. Sequence numbers have only 16 bits, so
-//! the time is needed, too: pings carry the sender's clock and its latest number.
+//! This recognises duplicates, not replays (see `fresh`). When in doubt, a message is new: the ring ignores what it already has, but
+//! nothing may keep a live node's messages out.
 
 /// Size of the window, as in libknet.
-const WINDOW: u16 = 4096;
-/// How far a message may be ahead of the window. Senders announce their number with an extra ping every 8191 messages, and this allows
-/// for the loss of one.
-const AHEAD_MAX: u16 = 16384;
+pub(crate) const WINDOW: u16 = 4096;
 
 /// How much older than the newest a ping may be, in nanoseconds, because it took another link.
 const LATE_MAX: i128 = 1_000_000_000;
@@ -42,32 +39,10 @@ impl Bits {
     }
 }
 
-/// The verdict on a sequence number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    /// The message is new.
-    New,
-    /// The message has arrived before.
-    Duplicate,
-    /// The number is outside the window: a replay.
-    Stale,
-}
-
-/// The state of a sender, as derived from its ping.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SenderState {
-    /// The sender is still running.
-    Alive,
-    /// The sender has restarted, and so have its sequence numbers.
-    Restarted,
-    /// The ping is so old that it must be a replay.
-    Replayed,
-}
-
 /// The sequence numbers received from one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Seen {
-    /// The newest number, 0 before the first.
+    /// The newest number.
     last: u16,
     delivered: Bits,
     /// Messages of which a fragment has arrived.
@@ -88,25 +63,10 @@ impl Default for Seen {
 }
 
 impl Seen {
-    /// Checks a message's number. If it is ahead of the window, the window moves up to it.
-    pub(crate) fn check(&mut self, seq: u16) -> Verdict {
-        if self.last == 0 {
-            self.last = seq;
-            return Verdict::New;
-        }
-        let behind = self.last.wrapping_sub(seq);
-        if behind < WINDOW {
-            return if self.delivered.has(seq) {
-                Verdict::Duplicate
-            } else {
-                Verdict::New
-            };
-        }
-        if behind.wrapping_neg() > AHEAD_MAX {
-            return Verdict::Stale;
-        }
-        self.advance(seq);
-        Verdict::New
+    /// Returns true if a message hasn't been delivered. If its number is outside the window, the window moves there.
+    pub(crate) fn is_new(&mut self, seq: u16) -> bool {
+        self.follow(seq);
+        !self.delivered.has(seq)
     }
 
     /// Marks a message as delivered.
@@ -121,33 +81,18 @@ impl Seen {
         is_first
     }
 
-    /// Handles a ping's time and number. A ping that is older than the newest is ignored.
-    pub(crate) fn ping(&mut self, time: i128, seq: u16) -> SenderState {
-        let before = match self.ping {
-            Some((newest, _)) if newest - time >= LATE_MAX => return SenderState::Replayed,
-            Some((newest, _)) if newest > time => return SenderState::Alive,
-            Some((_, before)) => before,
-            None => seq,
-        };
+    /// Handles a ping's time and number. The time only sorts out pings that a newer one has overtaken.
+    pub(crate) fn ping(&mut self, time: i128, seq: u16) {
+        let (newest, before) = self.ping.unwrap_or((time, seq));
+        if (1..LATE_MAX).contains(&(newest - time)) {
+            return;
+        }
         self.ping = Some((time, seq));
         // Numbers only grow, so a sender whose number has fallen has restarted.
-        let fallen = before.wrapping_sub(seq);
-        if self.last != 0 && seq == 0 || (RACE_MAX..u16::MAX / 2).contains(&fallen) {
+        if seq == 0 || (RACE_MAX..u16::MAX / 2).contains(&before.wrapping_sub(seq)) {
             self.restart(seq);
-            return SenderState::Restarted;
         }
-        let ahead = seq.wrapping_sub(self.last);
-        if self.last == 0 {
-            self.last = seq;
-        } else if ahead.wrapping_neg() >= WINDOW && ahead != 0 {
-            // The window is behind, or a replay has moved it.
-            if ahead <= AHEAD_MAX {
-                self.advance(seq);
-            } else {
-                self.restart(seq);
-            }
-        }
-        SenderState::Alive
+        self.follow(seq);
     }
 
     /// Returns true if the number is so old that its message can't be completed any more.
@@ -161,7 +106,11 @@ impl Seen {
         self.begun = Bits::NONE;
     }
 
-    fn advance(&mut self, seq: u16) {
+    /// Moves the window so that it holds the number.
+    fn follow(&mut self, seq: u16) {
+        if !self.is_expired(seq) {
+            return;
+        }
         if seq.wrapping_sub(self.last) >= WINDOW {
             return self.restart(seq);
         }
@@ -177,12 +126,10 @@ impl Seen {
 mod tests {
     use super::*;
 
-    fn take(seen: &mut Seen, seq: u16) -> Verdict {
-        let verdict = seen.check(seq);
-        if verdict == Verdict::New {
-            seen.deliver(seq);
-        }
-        verdict
+    fn take(seen: &mut Seen, seq: u16) -> bool {
+        let is_new = seen.is_new(seq);
+        seen.deliver(seq);
+        is_new
     }
 
     #[test]
@@ -191,54 +138,34 @@ mod tests {
         for round in 0..3 {
             for low in (1..=65_520).step_by(5) {
                 for seq in [4, 0, 3, 1, 2].map(|i| low + i) {
-                    assert_eq!(take(&mut seen, seq), Verdict::New, "{seq} in round {round}");
+                    assert!(take(&mut seen, seq), "{seq} in round {round}");
                 }
-                assert_eq!(take(&mut seen, low + 2), Verdict::Duplicate);
+                assert!(!take(&mut seen, low + 2));
             }
         }
     }
 
     #[test]
-    fn a_stale_number_does_not_move_the_window() {
+    fn a_ping_reveals_a_restarted_sender_whatever_its_clock() {
         let mut seen = Seen::default();
-        assert_eq!(take(&mut seen, 30_000), Verdict::New);
-        assert_eq!(take(&mut seen, 20_000), Verdict::Stale);
-        assert_eq!(take(&mut seen, 30_000), Verdict::Duplicate);
-        assert_eq!(take(&mut seen, 30_001), Verdict::New);
-    }
-
-    #[test]
-    fn a_ping_reveals_a_restarted_sender() {
-        let mut seen = Seen::default();
-        assert_eq!(seen.ping(0, 0), SenderState::Alive);
-        for seq in 1..70 {
-            assert_eq!(take(&mut seen, seq), Verdict::New);
-        }
-        assert_eq!(seen.ping(2 * LATE_MAX, 69), SenderState::Alive);
-        assert_eq!(take(&mut seen, 3), Verdict::Duplicate);
-        assert_eq!(seen.ping(0, 0), SenderState::Replayed);
-        assert_eq!(take(&mut seen, 3), Verdict::Duplicate);
+        assert!((1..70).all(|seq| take(&mut seen, seq)));
+        seen.ping(9 * LATE_MAX, 69);
+        seen.ping(9 * LATE_MAX - 1, 0);
+        assert!(!take(&mut seen, 3), "the ping was overtaken");
         // libknet 1.25 begins at 0, newer ones somewhat higher.
-        assert_eq!(seen.ping(3 * LATE_MAX, 2), SenderState::Restarted);
-        assert_eq!(take(&mut seen, 3), Verdict::New);
-        assert_eq!(seen.ping(4 * LATE_MAX, 0), SenderState::Restarted);
-        assert_eq!(take(&mut seen, 3), Verdict::New);
+        for (seconds, seq) in [(10, 2), (11, 0), (1, 0)] {
+            seen.ping(seconds * LATE_MAX, seq);
+            assert!(take(&mut seen, 3), "at {seconds}");
+        }
     }
 
     #[test]
-    fn pings_bridge_gaps_in_the_numbers() {
+    fn no_old_ping_or_number_keeps_the_sender_out() {
         let mut seen = Seen::default();
-        assert_eq!(take(&mut seen, 1), Verdict::New);
-        for (time, seq) in [
-            (1, 8191),
-            (2, 16_382),
-            (3, 24_573),
-            (4, 32_764),
-            (5, 40_955),
-        ] {
-            assert_eq!(seen.ping(time, seq), SenderState::Alive);
+        for seq in 1..10 {
+            seen.ping(900 * LATE_MAX, 30_000);
+            take(&mut seen, 30_001);
+            assert!(take(&mut seen, seq));
         }
-        assert_eq!(take(&mut seen, 40_956), Verdict::New);
-        assert_eq!(take(&mut seen, 1), Verdict::Stale);
     }
 }

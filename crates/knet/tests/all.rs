@@ -5,3 +5,5 @@ mod faults;
 mod fuzz;
 mod network;
 mod rekey;
+mod slow;
+mod strangers;

@@ -178,6 +178,7 @@ fn an_inbox_returns_each_message_once() {
     let mut inbox = Inbox::default();
     let data = |seq, fragment, payload| Data {
         seq,
+        epoch: 0,
         compression: 0,
         broadcast: true,
         fragments: 2,

@@ -1,20 +1,12 @@
-//! Failing links, and lost, replayed and forged datagrams.
+//! Failing links and lost datagrams.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_knet::{Cause, Credentials, Event, Input, Key, LinkOptions, Mode, Suite};
+use ringwright_knet::{Cause, Event, Input, LinkOptions, Mode};
 use ringwright_totem::{NodeId, Target};
 
-use crate::network::{Network, address, config};
-
-fn secret() -> Credentials {
-    Credentials {
-        suite: Suite::SECAUTH,
-        key: Key::new(&[5; 256]).unwrap(),
-    }
-}
-
-const MILLIS: Duration = Duration::from_millis(1);
+use crate::network::{MILLIS, Network, config, secret};
 
 #[test]
 fn unicast_and_broadcast_messages_arrive_whole() {
@@ -148,13 +140,7 @@ fn neither_loss_nor_pauses_bring_a_link_down() {
         network.send(2, Target::All, "x");
         network.run(MILLIS * 20);
     }
-    let downs = |network: &Network| {
-        let events = network.events.iter().map(|(_, _, event)| event);
-        events
-            .filter(|event| matches!(event, Event::LinkDown { .. }))
-            .count()
-    };
-    assert_eq!(downs(&network), 0, "{:?}", network.events);
+    assert_eq!(network.downs(), 0, "{:?}", network.events);
     // Node 2 is cut off repeatedly.
     network.loss = 0;
     for _ in 0..20 {
@@ -170,7 +156,7 @@ fn neither_loss_nor_pauses_bring_a_link_down() {
         }
         network.run(MILLIS * 50);
     }
-    assert_eq!(downs(&network), 0, "{:?}", network.events);
+    assert_eq!(network.downs(), 0, "{:?}", network.events);
 }
 
 #[test]
@@ -199,72 +185,6 @@ fn messages_fit_a_path_with_a_small_mtu() {
     network.send(1, Target::All, &long);
     network.run(MILLIS * 10);
     assert_eq!(network.texts(2), [&long, &long]);
-}
-
-#[test]
-fn replayed_and_forged_datagrams_are_ignored() {
-    let mut network = Network::new(2, 1, Some(&secret()));
-    network.run(MILLIS * 3000);
-    let mut sent = 0;
-    for _ in 0..9000 {
-        sent += 1;
-        network.send(1, Target::All, &sent.to_string());
-        network.run(MILLIS / 100);
-    }
-    network.run(MILLIS * 3000);
-    assert_eq!(network.delivered.len(), sent);
-    let events = network.events.len();
-    let recorded: Vec<_> = network
-        .log
-        .iter()
-        .filter(|datagram| datagram.to == 2)
-        .cloned()
-        .collect();
-    for mut datagram in recorded {
-        network.transmit(datagram.clone());
-        datagram.bytes[20] ^= 4;
-        network.transmit(datagram);
-    }
-    network.run(MILLIS * 10);
-    assert_eq!(network.delivered.len(), sent, "no message comes twice");
-    assert_eq!(network.up(2), [(1, 0)]);
-    let stats = network.nodes[&2].stats();
-    assert!(
-        stats.dropped[0] > 9000 && stats.dropped[4] > 4000,
-        "{stats:?}"
-    );
-    assert!(
-        network.events.len() <= events + 2,
-        "{:?}",
-        &network.events[events..]
-    );
-    network.send(1, Target::All, "next");
-    network.run(MILLIS);
-    assert_eq!(network.delivered.len(), sent + 1);
-}
-
-#[test]
-fn a_closed_port_takes_the_link_down_at_once() {
-    let mut network = Network::new(2, 1, None);
-    network.run(MILLIS * 2000);
-    for count in 0..100 {
-        network.send(2, Target::All, &count.to_string());
-    }
-    network.run(MILLIS * 10);
-    let restarted = Network::new(2, 1, None).nodes.remove(&2).unwrap();
-    network.nodes.insert(2, restarted);
-    network.input(
-        1,
-        Input::Unreachable {
-            link: 0,
-            to: address(2, 0).ip(),
-        },
-    );
-    assert!(!network.nodes[&1].is_reachable(NodeId(2)));
-    network.run(MILLIS * 1500);
-    network.send(2, Target::All, "again");
-    network.run(MILLIS);
-    assert_eq!(network.texts(1).last(), Some(&"again"));
 }
 
 #[test]
@@ -390,8 +310,7 @@ fn a_node_can_restart_behind_a_detour() {
         network.send(2, Target::All, "before");
         network.run(MILLIS);
     }
-    let restarted = Network::new(3, 1, None).nodes.remove(&2).unwrap();
-    network.nodes.insert(2, restarted);
+    network.restart(2, None);
     network.run(MILLIS * 1000);
     network.send(2, Target::All, "after");
     network.run(MILLIS * 5);
@@ -466,13 +385,8 @@ fn a_dead_node_is_never_reported_as_detoured() {
 
 /// Starts three nodes, of which node 3 pings as slowly as libknet does. Runs until node 1's links could have come up.
 fn with_slow_peer() -> Network {
-    let slow = LinkOptions::default().with_ping_interval(MILLIS * 8000);
-    let configs = vec![
-        config(1, 3, 1),
-        config(2, 3, 1),
-        config(3, 3, 1).with_link(0, slow),
-    ];
-    let mut network = Network::from_configs(configs, None);
+    let mut network = Network::new(3, 1, None);
+    network.slow = Some((3, BTreeMap::new()));
     network.run(MILLIS * 400);
     network
 }
@@ -494,10 +408,25 @@ fn a_starting_node_does_not_wait_for_a_peer_that_fell_silent() {
 }
 
 #[test]
+fn a_starting_node_waits_for_a_peer_that_is_mute_at_first() {
+    // libknet after a report of a closed port.
+    let mut network = Network::new(3, 1, None);
+    network.set_cut(1, 3, 0, true);
+    network.run(MILLIS * 200);
+    assert_eq!(network.up(1), []);
+    network.set_cut(1, 3, 0, false);
+    network.run(MILLIS * 300);
+    assert_eq!(network.up(1), [(2, 0), (3, 0)]);
+}
+
+#[test]
 fn a_member_with_new_sockets_does_not_wait() {
     let mut network = with_slow_peer();
-    let resumed = network.nodes.remove(&1).unwrap().resumed();
+    let number = network.nodes[&1].number();
+    network.restart(1, None);
+    let resumed = network.nodes.remove(&1).unwrap().resumed(number);
     network.nodes.insert(1, resumed);
     network.run(MILLIS * 50);
     assert_eq!(network.up(1), [(2, 0), (3, 0)]);
+    assert_eq!(network.restarted, []);
 }

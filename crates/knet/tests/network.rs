@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use ringwright_knet::{Config, Credentials, Event, Input, Knet, Output, Slots};
+use ringwright_knet::{Config, Credentials, Event, Input, Key, Knet, Output, Slots, Suite};
 use ringwright_totem::{Instant, NodeId, Target};
 
 /// The token timeout of two nodes.
 pub(crate) const TOKEN: Duration = Duration::from_secs(3);
+
+pub(crate) const MILLIS: Duration = Duration::from_millis(1);
 
 /// Minimum latency of a datagram.
 const DELAY: Duration = Duration::from_micros(100);
@@ -42,6 +44,13 @@ pub(crate) fn config(me: u32, nodes: u32, links: u8) -> Config {
     })
 }
 
+pub(crate) fn secret() -> Credentials {
+    Credentials {
+        suite: Suite::SECAUTH,
+        key: Key::new(&[5; 256]).unwrap(),
+    }
+}
+
 /// A text behind a Totem header.
 pub(crate) fn message(text: &str) -> Vec<u8> {
     [&[0; 13], text.as_bytes()].concat()
@@ -70,6 +79,14 @@ pub(crate) struct Network {
     pub(crate) events: Vec<(Instant, u32, Event)>,
     /// Nodes that got an answer through another member, and from whom.
     pub(crate) alive: Vec<(u32, NodeId)>,
+    /// Nodes that found another one's process gone: when, who, and whose.
+    pub(crate) gone: Vec<(Instant, u32, NodeId)>,
+    /// Nodes that found another one restarted, and which.
+    pub(crate) restarted: Vec<(u32, NodeId)>,
+    /// Additional latency of all datagrams.
+    pub(crate) delay: Duration,
+    /// A node of whose pings to each other node only two a second pass, without a cipher, and when the next may.
+    pub(crate) slow: Option<(u32, BTreeMap<u32, Instant>)>,
     /// All datagrams sent.
     pub(crate) log: Vec<Datagram>,
     pub(crate) seed: u64,
@@ -100,11 +117,31 @@ impl Network {
             delivered: Vec::new(),
             events: Vec::new(),
             alive: Vec::new(),
+            gone: Vec::new(),
+            restarted: Vec::new(),
+            delay: Duration::ZERO,
+            slow: None,
             log: Vec::new(),
             seed: 88_172_645_463_325_252,
             queue: BTreeMap::new(),
             count: 0,
         }
+    }
+
+    /// Replaces a node by a new process.
+    pub(crate) fn restart(&mut self, node: u32, credentials: Option<&Credentials>) {
+        let config = self.nodes[&node].config().clone();
+        let seed = [(); 32].map(|()| u8::try_from(random(&mut self.seed, 256)).unwrap());
+        let knet = Knet::new(self.now, config, Slots::new(credentials, &seed));
+        self.nodes.insert(node, knet.unwrap());
+    }
+
+    /// Returns how often links went down.
+    pub(crate) fn downs(&self) -> usize {
+        let events = self.events.iter().map(|(_, _, event)| event);
+        events
+            .filter(|event| matches!(event, Event::LinkDown { .. }))
+            .count()
     }
 
     /// Cuts or restores a link between two nodes in both directions.
@@ -137,8 +174,23 @@ impl Network {
     /// Puts a datagram on the network.
     pub(crate) fn transmit(&mut self, datagram: Datagram) {
         self.count += 1;
-        let delay = DELAY + Duration::from_micros(random(&mut self.seed, 50));
+        let delay = DELAY + self.delay + Duration::from_micros(random(&mut self.seed, 50));
         self.queue.insert((self.now + delay, self.count), datagram);
+    }
+
+    fn is_too_soon(&mut self, datagram: &Datagram) -> bool {
+        let Some((node, next)) = &mut self.slow else {
+            return false;
+        };
+        if (datagram.from, datagram.bytes[1]) != (*node, 0x81) {
+            return false;
+        }
+        let next = next.entry(datagram.to).or_default();
+        let is_too_soon = self.now < *next;
+        if !is_too_soon {
+            *next = self.now + MILLIS * 480;
+        }
+        is_too_soon
     }
 
     fn collect(&mut self, node: u32) {
@@ -168,7 +220,11 @@ impl Network {
                     self.log.push(datagram.clone());
                     let is_lost = random(&mut self.seed, 100) < self.loss;
                     let is_cut = self.cut.contains(&(node, datagram.to, link));
-                    if !is_lost && !is_cut && bytes.len() + HEADERS <= self.mtu {
+                    if !is_lost
+                        && !is_cut
+                        && !self.is_too_soon(&datagram)
+                        && bytes.len() + HEADERS <= self.mtu
+                    {
                         self.transmit(datagram);
                     }
                 }
@@ -177,6 +233,8 @@ impl Network {
                     self.delivered.push((self.now, node, text));
                 }
                 Output::Relayed(other) => self.alive.push((node, other)),
+                Output::Gone(other) => self.gone.push((self.now, node, other)),
+                Output::Restarted(other) => self.restarted.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),
             }
         }

@@ -57,7 +57,7 @@ struct Link {
     pongs: u8,
     pinged: Option<Instant>,
     ponged: Option<Instant>,
-    /// The network has refused a datagram.
+    /// The network has refused a datagram: the link goes down at the next check, and answers no pings until then.
     is_refused: bool,
     /// The time at which its timeout was longest.
     since: Instant,
@@ -189,7 +189,7 @@ impl Libknet {
             Input::Datagram { link, from, bytes } => self.receive(now, link, from, bytes),
             Input::Send { to, message } => self.send(to, message),
             Input::Timeout => self.on_tick(now),
-            Input::Unreachable { link, to } => {
+            Input::Refused { link, to, .. } => {
                 let hit = |known: &&mut Link| known.settings.number == link;
                 let links = self.links.iter_mut().filter(hit);
                 for link in links.filter(|link| link.address.ip() == to) {
@@ -247,6 +247,7 @@ impl Libknet {
                     time: clock(now),
                     seq: self.seq,
                     timed: true,
+                    number: 0,
                 };
                 self.transmit(index, Body::Ping(ping));
             }
@@ -373,6 +374,7 @@ impl Libknet {
                 for (fragment, part) in (1..=fragments).zip(message.chunks(payload)) {
                     let data = Data {
                         seq: self.seq,
+                        epoch: 0,
                         compression: 0,
                         broadcast: to == Target::All,
                         fragments,
@@ -425,7 +427,9 @@ impl Libknet {
             return;
         };
         match body {
-            Body::Ping(ping) => self.transmit(index, Body::Pong(ping)),
+            Body::Ping(ping) if !self.links[index].is_refused => {
+                self.transmit(index, Body::Pong(ping));
+            }
             Body::Pong(ping) => {
                 let is_back = self.links[index].pong(now, read_clock(ping.time));
                 if is_back {

@@ -8,7 +8,7 @@ use ringwright_knet::{Input, Knet, Output, Slots};
 use ringwright_node::{self as node, Instant, LinkHint, NodeId};
 
 use super::Step;
-use crate::host::{Flight, FlightKind};
+use crate::host::Flight;
 use crate::implementation::{Implementation, Libknet};
 
 /// The longest IP packet that an interface sends.
@@ -42,7 +42,10 @@ impl Links {
             return Some(Self::Corosync(Box::new(Libknet::new(now, me, knet))));
         }
         let (links, _) = ringwright::from_conf::links_of(knet, me, config.timing().token());
-        let knet = Knet::new(now, links, Slots::new(None, &[0; 32])).ok()?;
+        // Each process begins its numbers elsewhere.
+        let mut seed = [0; 32];
+        seed[..8].copy_from_slice(&now.as_nanos().to_le_bytes());
+        let knet = Knet::new(now, links, Slots::new(None, &seed)).ok()?;
         Some(Self::Ringwright(Box::new(knet)))
     }
 
@@ -101,6 +104,7 @@ impl Step {
         let Some(links) = self.host(id).links() else {
             return inputs;
         };
+        let hint = node::Input::LinkHint;
         links.handle_input(now, input);
         while let Some(output) = self.host(id).links().and_then(Links::poll_output) {
             match output {
@@ -116,9 +120,9 @@ impl Step {
                     }
                 }
                 Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
-                Output::Relayed(peer) => {
-                    inputs.push(node::Input::LinkHint(LinkHint::Relayed(peer)));
-                }
+                Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
+                Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
+                Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
                 Output::Event(_) => {}
             }
         }
@@ -173,24 +177,16 @@ impl Step {
         }
     }
 
-    /// Handles a refused knet packet. Returns the hint for the node: a closed port on the last link means that the other node's
-    /// process is gone.
-    pub(super) fn refuse_on_link(&mut self, flight: &Flight, node: NodeId) -> Option<LinkHint> {
+    /// Passes a refusal to the links of a daemon. Returns false if the datagram wasn't sent on a link of knet.
+    pub(super) fn refuse_on_link(&mut self, flight: &Flight) -> bool {
         let sockets = self.network.sockets(flight.to).iter();
         let mut own = sockets.filter(|socket| socket.address == flight.destination);
-        let link = own.next().and_then(|socket| socket.link);
-        if let (Some(link), FlightKind::Refusal) = (link, flight.kind) {
-            let to = flight.source;
-            self.link_input(flight.to, Input::Unreachable { link, to });
-        }
-        let is_gone = match self.host(flight.to).links() {
-            Some(Links::Ringwright(knet)) => {
-                !knet.links().any(|link| link.node == node && link.is_up)
-            }
-            Some(Links::Corosync(_)) => false,
-            None => true,
+        let Some(link) = own.next().and_then(|socket| socket.link) else {
+            return false;
         };
-        is_gone.then_some(LinkHint::PortUnreachable(node))
+        let (to, quoted) = (flight.source, &[]);
+        self.link_input(flight.to, Input::Refused { link, to, quoted });
+        true
     }
 
     /// Applies the links of a changed file.

@@ -343,10 +343,8 @@ impl Step {
         };
         let hint = match flight.kind {
             FlightKind::Pong => LinkHint::HostUp(node),
-            _ => match self.refuse_on_link(flight, node) {
-                Some(hint) => hint,
-                None => return,
-            },
+            _ if self.refuse_on_link(flight) => return,
+            _ => LinkHint::PortUnreachable(node),
         };
         let host = self.host(flight.to);
         if host.paused {

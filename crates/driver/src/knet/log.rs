@@ -47,7 +47,8 @@ fn cause_text(cause: Cause) -> &'static str {
     match cause {
         Cause::PingTimeout => "no answer to pings",
         Cause::OthersAnswer => "no answer while other links answer",
-        Cause::Refused => "the node is unreachable, or its port is closed",
+        Cause::Refused => "its port is closed",
+        Cause::NoSocket => "this node's end of the link is gone",
     }
 }
 
@@ -59,7 +60,9 @@ fn reason_text(reason: DropReason) -> String {
         DropReason::Malformed => "malformed".into(),
         DropReason::Node => "its node is not in the nodelist".into(),
         DropReason::Address => "the nodelist has another address for its node".into(),
-        DropReason::Replayed => "replayed".into(),
+        DropReason::Replayed => {
+            "replayed, or from a new process that has not answered a ping yet".into()
+        }
         DropReason::Compression(model) => {
             let model = compress::model(model);
             format!("compressed with {model}, which is not supported, or damaged")

@@ -3,7 +3,9 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read};
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -24,6 +26,9 @@ const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
 /// Maximum number of batches to discard: more than the kernel's buffers hold.
 const DRAIN_MAX: usize = 1 << 12;
+
+/// Maximum number of error reports that are read before the datagrams of a socket, since anybody can send such reports.
+const REPORTS_MAX: usize = 64;
 
 /// Bytes of messages that are encrypted before they are sent, about one system call's worth. Receivers decrypt them while the next
 /// ones are encrypted.
@@ -50,6 +55,15 @@ pub struct KnetSocket {
     consecutive_batches: u32,
     /// The first error since the last call to `send`.
     error: Option<io::Error>,
+    /// Where the transport expects the number of the last message.
+    number: Arc<AtomicU32>,
+}
+
+impl Drop for KnetSocket {
+    fn drop(&mut self) {
+        self.number
+            .store(self.layer.protocol.number(), Ordering::Relaxed);
+    }
 }
 
 /// The protocol with its inputs and outputs.
@@ -69,7 +83,7 @@ struct Layer {
     measured: KnetStatistics,
 }
 
-/// The kernel's monotonic clock, which survives a restart of this process, so that peers can tell old pings from new ones.
+/// The kernel's monotonic clock, which survives a restart of this process, so that the pings in a capture are in order.
 #[derive(Debug)]
 struct Clock {
     origin: time::Instant,
@@ -134,6 +148,8 @@ impl Layer {
                 } => self.outgoing.push(((link, to, kind), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
                 Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
+                Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
+                Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
                 Output::Event(event) => {
                     if let Event::LinkUp { node, .. } = event {
                         self.hints.push_back(LinkHint::ProcessUp(node));
@@ -154,25 +170,15 @@ impl Layer {
 
     fn report(&mut self, link: u8, report: Report) {
         match report {
-            Report::Refused(to) => {
-                self.input(Input::Unreachable { link, to });
-                self.hint_closed_port(link, to);
-            }
-            Report::Unreachable(to) => self.input(Input::Unreachable { link, to }),
+            Report::Refused(to, quoted) => self.input(Input::Refused {
+                link,
+                to,
+                quoted: &quoted,
+            }),
+            Report::Other => {}
             Report::TooLong(to, mtu) => {
                 let mtu = u16::try_from(mtu).unwrap_or(u16::MAX);
                 self.input(Input::TooLong { link, to, mtu });
-            }
-        }
-    }
-
-    /// Adds a hint if the port was closed on the last link to a node, which means that the node's process is gone.
-    fn hint_closed_port(&mut self, link: u8, to: IpAddr) {
-        let paths = self.protocol.config().paths(link);
-        for (node, _) in paths.filter(|(_, address)| address.ip() == to) {
-            let mut links = self.protocol.links();
-            if !links.any(|status| status.node == node && status.is_up) {
-                self.hints.push_back(LinkHint::PortUnreachable(node));
             }
         }
     }
@@ -193,7 +199,7 @@ impl KnetSocket {
         Ok(Self {
             layer: Layer {
                 protocol: if knet.was_bound {
-                    protocol.resumed()
+                    protocol.resumed(knet.number.load(Ordering::Relaxed))
                 } else {
                     protocol
                 },
@@ -210,6 +216,7 @@ impl KnetSocket {
             alarm: Alarm::kernel(),
             consecutive_batches: 0,
             error: None,
+            number: Arc::clone(&knet.number),
         })
     }
 
@@ -229,7 +236,13 @@ impl KnetSocket {
 
     /// Waits until there is something to do.
     async fn wait(&mut self) {
-        let has_work = !self.layer.arrived.is_empty() || !self.layer.outgoing.is_empty();
+        let Layer {
+            arrived,
+            outgoing,
+            hints,
+            ..
+        } = &self.layer;
+        let has_work = !arrived.is_empty() || !outgoing.is_empty() || !hints.is_empty();
         if has_work || self.consecutive_batches > 0 {
             return;
         }
@@ -251,7 +264,7 @@ impl KnetSocket {
             let Some(port) = &mut ports.ends[usize::from(link)].port else {
                 continue;
             };
-            while let Some(report) = port.report() {
+            for report in std::iter::from_fn(|| port.report()).take(REPORTS_MAX) {
                 layer.report(link, report);
             }
             match read_port(layer, link, port) {
@@ -318,15 +331,9 @@ impl KnetSocket {
                     retries,
                 });
             }
-            match sent {
-                Err(failed) if is_unreachable(&failed) => {
-                    reports.push(Input::Unreachable { link, to });
-                }
-                Err(failed) if kind == PacketType::Data => {
-                    error.get_or_insert(failed);
-                }
-                // Without pings, a link goes down, which is logged.
-                _ => {}
+            // Only unanswered pings take a link down: this error may stem from a forged report.
+            if let (Err(failed), PacketType::Data) = (sent, kind) {
+                error.get_or_insert(failed);
             }
             layer.sent = layer.outgoing.len() - rest.len();
         }
@@ -338,14 +345,13 @@ impl KnetSocket {
     }
 }
 
-fn is_unreachable(error: &io::Error) -> bool {
-    use io::ErrorKind::{HostUnreachable, NetworkUnreachable};
-    matches!(error.kind(), HostUnreachable | NetworkUnreachable)
-}
-
 /// Returns true if no more datagrams are pending.
 fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
-    while layer.arrived.len() < BATCH_MAX {
+    // Datagrams that are dropped must not keep the loop from its timers either.
+    for _ in 0..BATCH_MAX {
+        if layer.arrived.len() >= BATCH_MAX {
+            break;
+        }
         let mut received = None;
         let drained = port.receive_in_place(|bytes, from| {
             let (now, from) = (

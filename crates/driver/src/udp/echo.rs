@@ -1,6 +1,7 @@
 //! Pings the hosts of other nodes (ICMP and `ICMPv6` echo).
 
 use std::future::pending;
+use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -29,8 +30,12 @@ struct Open {
     socket: UdpSocket,
     /// True for a raw socket, which also receives other ICMP packets.
     raw: bool,
+    /// The data of the pings, which a stranger who doesn't see them can't repeat.
+    cookie: Cookie,
     last: time::Instant,
 }
+
+type Cookie = [u8; 8];
 
 impl Echo {
     /// Pings a host once. Does nothing if this process may not ping.
@@ -43,7 +48,7 @@ impl Echo {
             return;
         };
         open.last = time::Instant::now();
-        let request = request(own, id());
+        let request = request(own, open.cookie);
         // An unreachable host is treated like one that doesn't answer. Tokio wouldn't send before it has polled a new socket.
         let to = SocketAddr::new(host, 0).into();
         let _ = SockRef::from(&open.socket).send_to(&request, &to);
@@ -64,7 +69,7 @@ impl Echo {
         let mut packet = [0; 128];
         loop {
             match open.socket.try_recv_from(&mut packet) {
-                Ok((len, from)) if is_answer(from.ip(), open.raw, &packet[..len]) => {
+                Ok((len, from)) if is_answer(from.ip(), open.raw, open.cookie, &packet[..len]) => {
                     return Some(from.ip());
                 }
                 Ok(_) if open.last.elapsed() < OPEN_TIME => {}
@@ -93,40 +98,41 @@ impl Open {
         Ok(Self {
             socket: UdpSocket::from_std(socket.into())?,
             raw,
+            cookie: RandomState::new().hash_one(own).to_ne_bytes(),
             last: time::Instant::now(),
         })
     }
 }
 
-/// Returns the id that distinguishes this process's pings from those of other programs.
-fn id() -> u16 {
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    u16::from_be_bytes([high, low])
-}
-
-/// Returns an echo request without data. For IPv6, the kernel fills in the checksum.
-fn request(own: IpAddr, id: u16) -> [u8; 8] {
+/// Returns an echo request. For IPv6, the kernel fills in the checksum.
+fn request(own: IpAddr, cookie: Cookie) -> [u8; 16] {
     let (kind, _) = if own.is_ipv4() { TYPES_V4 } else { TYPES_V6 };
-    let sum = u32::from(kind) << 8;
-    let sum = sum + u32::from(id);
-    let [_, _, high, low] = (!((sum & 0xffff) + (sum >> 16))).to_be_bytes();
-    let [id_high, id_low] = id.to_be_bytes();
-    [kind, 0, high, low, id_high, id_low, 0, 0]
+    let mut request = [0; 16];
+    request[0] = kind;
+    request[8..].copy_from_slice(&cookie);
+    let checksum = !sum(&request);
+    request[2..4].copy_from_slice(&checksum.to_be_bytes());
+    request
 }
 
-/// Returns true if a packet answers a ping of this process. Only raw IPv4 sockets include the IP header.
-fn is_answer(from: IpAddr, raw: bool, packet: &[u8]) -> bool {
+/// Returns the sum of 16-bit words in ones' complement (RFC 1071).
+fn sum(bytes: &[u8]) -> u16 {
+    let words = bytes.as_chunks().0.iter();
+    words.fold(0, |sum: u16, &word| {
+        let (sum, carry) = sum.overflowing_add(u16::from_be_bytes(word));
+        sum + u16::from(carry)
+    })
+}
+
+/// Returns true if a packet answers a ping with this cookie. Only raw IPv4 sockets include the IP header.
+fn is_answer(from: IpAddr, raw: bool, cookie: Cookie, packet: &[u8]) -> bool {
     let (_, reply) = if from.is_ipv4() { TYPES_V4 } else { TYPES_V6 };
     let header = match packet.first() {
         Some(first) if raw && from.is_ipv4() => usize::from(first & 15) * 4,
         _ => 0,
     };
-    match packet.get(header..) {
-        Some(&[kind, 0, _, _, high, low, ..]) => {
-            kind == reply && (!raw || u16::from_be_bytes([high, low]) == id())
-        }
-        _ => false,
-    }
+    let packet = packet.get(header..).unwrap_or_default();
+    packet.starts_with(&[reply, 0]) && packet.get(8..) == Some(&cookie)
 }
 
 #[cfg(test)]
@@ -135,30 +141,28 @@ mod tests {
 
     #[test]
     fn a_request_has_a_valid_checksum() {
-        for id in [0, 1, 0xf7ff, 0xf800, 0xffff] {
-            let request = request(IpAddr::from([127, 0, 0, 1]), id);
+        for byte in [0, 1, 0xf7, 0xf8, 0xff] {
+            let request = request(IpAddr::from([127, 0, 0, 1]), [byte; 8]);
             let words = request
                 .chunks(2)
                 .map(|w| u32::from(u16::from_be_bytes([w[0], w[1]])));
             let sum: u32 = words.sum();
-            assert_eq!((sum & 0xffff) + (sum >> 16), 0xffff, "{id}");
+            assert_eq!((sum & 0xffff) + (sum >> 16), 0xffff, "{byte}");
         }
     }
 
     #[test]
-    fn a_raw_socket_ignores_replies_to_other_processes() {
-        let host = IpAddr::from([192, 0, 2, 1]);
-        let [high, low] = id().to_be_bytes();
-        let mut packet = [0; 28];
+    fn only_a_reply_that_repeats_the_cookie_counts() {
+        let (host, cookie) = (IpAddr::from([192, 0, 2, 1]), [7; 8]);
+        let mut packet = [0; 36];
         packet[0] = 0x45;
-        packet[24] = high;
-        packet[25] = low;
-        assert!(is_answer(host, true, &packet));
-        assert!(is_answer(host, false, &packet[20..]));
-        packet[25] = !low;
-        assert!(!is_answer(host, true, &packet));
+        packet[28..].copy_from_slice(&cookie);
+        assert!(is_answer(host, true, cookie, &packet));
+        assert!(is_answer(host, false, cookie, &packet[20..]));
+        assert!(!is_answer(host, true, [8; 8], &packet));
+        assert!(!is_answer(host, false, cookie, &packet[20..28]));
         packet[20] = 8;
-        assert!(!is_answer(host, false, &packet[20..]));
-        assert!(!is_answer(host, true, &[]));
+        assert!(!is_answer(host, false, cookie, &packet[20..]));
+        assert!(!is_answer(host, true, cookie, &[]));
     }
 }

@@ -155,12 +155,16 @@ impl Port {
         }
         // The kernel fragments a datagram that is too long for the path, but does not split a run into such datagrams: send them
         // one by one.
-        let mut result = Ok(());
-        for datagram in run.contents.chunks(run.segment) {
+        let mut datagrams = run.contents.chunks(run.segment);
+        while let Some(datagram) = datagrams.next() {
             let sent = self.try_send(to, datagram, run.segment).await;
-            result = result.and(self.count(to, sent));
+            if let Err(error) = self.count(to, sent) {
+                // Without a route or buffer space, trying the rest would only keep the token waiting.
+                self.counters.unsent += datagrams.len() as u64;
+                return Err(error);
+            }
         }
-        result
+        Ok(())
     }
 
     fn count(&mut self, to: SocketAddr, sent: io::Result<()>) -> io::Result<()> {
@@ -207,7 +211,7 @@ impl Port {
     /// Returns the next address that refused a datagram of this socket.
     pub(crate) fn refused(&self) -> Option<IpAddr> {
         loop {
-            if let Report::Refused(address) = self.report()? {
+            if let Report::Refused(address, _) = self.report()? {
                 return Some(address);
             }
         }
@@ -215,14 +219,8 @@ impl Port {
 
     /// Returns the next report about a datagram of this socket.
     pub(crate) fn report(&self) -> Option<Report> {
-        loop {
-            match self.socket.try_io(Interest::ERROR, refusals::next) {
-                Ok(Some(report)) => return Some(report),
-                Ok(None) => {}
-                // Any other error is reported again by the next receive.
-                Err(_) => return None,
-            }
-        }
+        // An error is reported again by the next receive.
+        self.socket.try_io(Interest::ERROR, refusals::next).ok()
     }
 
     /// Passes copies of pending datagrams to `take`, as [`Port::receive_in_place`] does.
@@ -320,8 +318,8 @@ mod tests {
             let closed = UdpSocket::bind(own).unwrap().local_addr().unwrap();
             let run = Run {
                 to: (),
-                contents: b"nobody",
-                segment: 6,
+                contents: b"nobody is there",
+                segment: 15,
             };
             port.send(closed, &run).await.unwrap();
             let report = loop {
@@ -330,7 +328,7 @@ mod tests {
                     break report;
                 }
             };
-            assert_eq!(report, Report::Refused(closed.ip()));
+            assert_eq!(report, Report::Refused(closed.ip(), *b"nobody is there\0"));
         }
     }
 }

@@ -1,36 +1,30 @@
 //! Reads a socket's error queue (`IP_RECVERR` in ip(7), `IPV6_RECVERR` in ipv6(7)), which reports datagrams that did not reach their
 //! destination, even on unconnected sockets. Only Linux has one; other systems report nothing.
 
+#[cfg(not(target_os = "linux"))]
 use std::io;
 use std::net::IpAddr;
 
 #[cfg(target_os = "linux")]
-pub(crate) use queue::{enable, is_too_long, next};
+pub(crate) use queue::{enable, is_report, is_too_long, next};
 
-/// An error report about a datagram to this address.
+/// Number of bytes that are read of the datagram that a report quotes.
+const QUOTED_LEN: usize = 16;
+
+/// An error report about a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Report {
-    /// The port is closed.
-    Refused(IpAddr),
-    /// The host or its network is unreachable.
-    Unreachable(IpAddr),
-    /// This host did not send it, because it exceeds the path's MTU in bytes.
+    /// The port at this address is closed. The datagram began with these bytes; zeros stand for those that the report lacks.
+    Refused(IpAddr, [u8; QUOTED_LEN]),
+    /// This host did not send it, because it exceeds the MTU in bytes of the interface to this address.
     TooLong(IpAddr, u32),
-}
-
-/// Returns true if a call's error may concern another datagram: the call is then retried.
-pub(crate) fn is_report(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::ConnectionRefused
-            | io::ErrorKind::HostUnreachable
-            | io::ErrorKind::NetworkUnreachable
-    )
+    /// Anything else that the network says. Anybody can forge it, and silence tells the same.
+    Other,
 }
 
 #[cfg(target_os = "linux")]
 mod queue {
-    use std::io;
+    use std::io::{self, IoSliceMut};
     use std::net::IpAddr;
     use std::os::fd::{AsFd, AsRawFd};
 
@@ -39,10 +33,10 @@ mod queue {
         ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt,
     };
 
-    use super::Report;
+    use super::{QUOTED_LEN, Report};
 
     /// Enables the error queue for ICMP errors. From now on the kernel also reports each of them once as the error of an
-    /// unrelated call: see [`super::is_report`].
+    /// unrelated call: see [`is_report`].
     pub(crate) fn enable(socket: &impl AsFd, own: IpAddr) -> io::Result<()> {
         match own {
             IpAddr::V4(_) => setsockopt(socket, sockopt::Ipv4RecvErr, &true)?,
@@ -51,12 +45,12 @@ mod queue {
         Ok(())
     }
 
-    /// Takes the oldest report; `None` if it isn't relevant. Returns a `WouldBlock` error if there are no more.
-    pub(crate) fn next(socket: &impl AsRawFd) -> io::Result<Option<Report>> {
+    /// Takes the oldest report. Returns a `WouldBlock` error if there are no more.
+    pub(crate) fn next(socket: &impl AsRawFd) -> io::Result<Report> {
         // Besides the error, the kernel adds other control messages that the socket has enabled, such as timestamps.
         let mut control = nix::cmsg_space!([u8; 512]);
-        // The datagram's contents are not needed.
-        let mut contents = [];
+        let mut quoted = [0; QUOTED_LEN];
+        let mut contents = [IoSliceMut::new(&mut quoted)];
         let message = recvmsg::<SockaddrStorage>(
             socket.as_raw_fd(),
             &mut contents,
@@ -64,27 +58,41 @@ mod queue {
             MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT,
         )?;
         let Some(to) = message.address.and_then(ip) else {
-            return Ok(None);
+            return Ok(Report::Other);
         };
-        let mut errors = message.cmsgs()?.filter_map(|control| match control {
+        let error = message.cmsgs()?.find_map(|control| match control {
             ControlMessageOwned::Ipv4RecvErr(error, _)
             | ControlMessageOwned::Ipv6RecvErr(error, _) => Some(error),
             _ => None,
         });
-        Ok(errors.find_map(|error| report(&error, to)))
+        let Some(error) = error else {
+            return Ok(Report::Other);
+        };
+        let is_local = error.ee_origin == libc::SO_EE_ORIGIN_LOCAL;
+        Ok(match i32::try_from(error.ee_errno) {
+            Ok(libc::EMSGSIZE) if is_local => Report::TooLong(to, error.ee_info),
+            Ok(libc::ECONNREFUSED) if !is_local => Report::Refused(to, quoted),
+            _ => Report::Other,
+        })
     }
 
-    fn report(error: &libc::sock_extended_err, to: IpAddr) -> Option<Report> {
-        let icmp = [libc::SO_EE_ORIGIN_ICMP, libc::SO_EE_ORIGIN_ICMP6];
-        match i32::try_from(error.ee_errno).ok()? {
-            libc::EMSGSIZE if error.ee_origin == libc::SO_EE_ORIGIN_LOCAL => {
-                Some(Report::TooLong(to, error.ee_info))
-            }
-            _ if !icmp.contains(&error.ee_origin) => None,
-            libc::ECONNREFUSED => Some(Report::Refused(to)),
-            libc::EHOSTUNREACH | libc::ENETUNREACH => Some(Report::Unreachable(to)),
-            _ => None,
-        }
+    /// Returns true if a call's error may be an ICMP error about another datagram: the call is then retried, and the socket is fine.
+    pub(crate) fn is_report(error: &io::Error) -> bool {
+        const ERRORS: [i32; 10] = [
+            libc::ECONNREFUSED,
+            libc::EHOSTUNREACH,
+            libc::ENETUNREACH,
+            libc::EHOSTDOWN,
+            libc::ENONET,
+            libc::ENOPROTOOPT,
+            libc::EPROTO,
+            libc::EOPNOTSUPP,
+            libc::EMSGSIZE,
+            libc::EACCES,
+        ];
+        error
+            .raw_os_error()
+            .is_some_and(|code| ERRORS.contains(&code))
     }
 
     /// Returns true if the host refused to send a datagram because of its length.
@@ -104,8 +112,13 @@ pub(crate) fn enable<S>(_: &S, _: IpAddr) -> io::Result<()> {
 }
 
 #[cfg(not(target_os = "linux"))]
-pub(crate) fn next<S>(_: &S) -> io::Result<Option<Report>> {
+pub(crate) fn next<S>(_: &S) -> io::Result<Report> {
     Err(io::ErrorKind::WouldBlock.into())
+}
+
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn is_report(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::ConnectionRefused
 }
 
 #[cfg(not(target_os = "linux"))]

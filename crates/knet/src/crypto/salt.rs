@@ -7,6 +7,9 @@ use super::{BLOCK_LEN, Cipher, Hash, Loaded, Provider, Suite};
 /// Length of a salt in bytes.
 pub(crate) const SALT_LEN: usize = BLOCK_LEN;
 
+/// Number of salts that count as recent: more than a busy node uses in a round trip.
+const RECENT: u128 = 1 << 16;
+
 /// A counter encrypted with a secret key: salts never repeat, and can't be predicted.
 pub(crate) struct Salts {
     cipher: Box<dyn Loaded>,
@@ -31,5 +34,12 @@ impl Salts {
         self.cipher.encrypt(&self.count.to_le_bytes(), &mut salt);
         self.count += 1;
         salt
+    }
+
+    /// Returns true if this is one of the last salts.
+    pub(crate) fn is_recent(&self, mut salt: [u8; SALT_LEN]) -> bool {
+        self.cipher.decrypt(&[0; BLOCK_LEN], &mut salt);
+        let age = self.count.checked_sub(u128::from_le_bytes(salt));
+        age.is_some_and(|age| age <= RECENT)
     }
 }

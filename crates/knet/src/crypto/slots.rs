@@ -83,6 +83,18 @@ impl Slots {
         self.sending.suite()
     }
 
+    /// Returns a number that nobody can predict.
+    pub(crate) fn random(&mut self) -> u16 {
+        let [high, low, ..] = self.salts.next();
+        u16::from_be_bytes([high, low])
+    }
+
+    /// Returns true if a recent datagram of this node may begin with these bytes. Without a cipher, there is no salt to tell.
+    pub(crate) fn may_have_sealed(&self, start: &[u8]) -> bool {
+        let is_recent = |salt: &_| self.salts.is_recent(*salt);
+        self.suite().cipher() == Cipher::None || start.first_chunk().is_some_and(is_recent)
+    }
+
     /// Replaces the contents of `buffer` by a datagram; `write` appends the packet.
     pub fn seal(&mut self, buffer: &mut Vec<u8>, write: impl FnOnce(&mut Vec<u8>)) {
         self.seal_each(buffer, [write], &mut Stats::default());

@@ -1,4 +1,5 @@
-//! Pings a node through another member when its host doesn't answer the ring's own pings.
+//! Pings a node through another member: when its host doesn't answer the ring's own pings, when its port is reported closed, and to learn
+//! the numbers of a node without a link.
 //!
 //! Without the answer, the ring would take a broken path for a dead host, before an idle link is found to be silent.
 
@@ -7,6 +8,7 @@ use core::time::Duration;
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
+use crate::link::CHECK_INTERVAL;
 use crate::packet::{Body, RelayedPing};
 use crate::{DropReason, Output, Rejected};
 
@@ -14,25 +16,39 @@ use crate::{DropReason, Output, Rejected};
 const REPEAT_MAX: Duration = Duration::from_millis(20);
 /// Silence after which a path counts as broken: the ring would have excluded a dead host by then.
 const BROKEN_SILENCE: Duration = Duration::from_secs(1);
-/// Answers to older pings are ignored, since they may be replayed.
-const ANSWER_AGE_MAX: Duration = Duration::from_secs(1);
 
 impl Knet {
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
-        let Some((through, _)) = host.detour else {
+        if host.detour.is_none() {
             return Ok(());
-        };
+        }
         if host.all_up_links(|link| link.is_silent_for(now, BROKEN_SILENCE)) {
             // The relay may be paused, so don't wait for an answer.
             self.outbox.outputs.push_back(Output::Relayed(node));
         }
         if before.is_some_and(|before| now - before <= REPEAT_MAX) {
-            self.relay_ping(now, index, through, false, now.as_nanos());
+            self.ask_through_relay(now, index);
         }
         Ok(())
+    }
+
+    /// Pings the host at `index` through its relay, unless it has none, or the answer to the last such ping may still be on its way.
+    pub(super) fn ask_through_relay(&mut self, now: Instant, index: usize) {
+        let relay = self.hosts[index].detour;
+        let Some(relay) = relay.and_then(|(relay, _)| self.find(relay)) else {
+            return;
+        };
+        let relay = &self.hosts[relay];
+        let (through, pause) = (relay.id, CHECK_INTERVAL.max(relay.patience() * 2));
+        let host = &mut self.hosts[index];
+        if host.relay_asked.is_none_or(|asked| now - asked >= pause) {
+            host.relay_asked = Some(now);
+            host.relay_questions.ask(now);
+            self.relay_ping(now, index, through, false, now.as_nanos());
+        }
     }
 
     /// Sends a ping or an answer through the member `through`, and tests the links to the node at once.
@@ -51,6 +67,7 @@ impl Knet {
             relaying: self.relaying_to(index),
             is_answer,
             time,
+            number: self.number,
         };
         self.forward(now, through, Body::RelayedPing(ping), |_| ());
     }
@@ -77,12 +94,19 @@ impl Knet {
         let index = self.find(origin).ok_or(DropReason::Node)?;
         if !ping.is_answer {
             self.relay_ping(now, index, from, true, ping.time);
+            if self.hosts[index].numbers.is_surprising(ping.number) {
+                self.doubt(now, index);
+            }
             return Ok(());
         }
         let asked = Instant::from_nanos(ping.time);
-        if asked > now || now - asked > ANSWER_AGE_MAX {
+        if !self.hosts[index].relay_questions.answer(asked) {
             return Err(DropReason::Replayed);
         }
+        if self.on_answer(now, index, asked, ping.number) {
+            return Ok(());
+        }
+        self.hosts[index].relay_answered = Some(asked);
         self.outbox.outputs.push_back(Output::Relayed(origin));
         Ok(())
     }

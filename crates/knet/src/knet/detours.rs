@@ -10,6 +10,7 @@ use core::time::Duration;
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
+use crate::fresh::halves;
 use crate::host::{Host, Reach};
 use crate::outbox::{Outbox, number};
 use crate::packet::{Body, Data, Detour, Relaying, Route, Routes};
@@ -17,8 +18,11 @@ use crate::{DropReason, Event, PacketType};
 
 /// Maximum number of members that forward a packet.
 const HOPS_MAX: u8 = 8;
-/// Time between two advertisements, longer in large clusters. Changes are advertised at once.
+/// Time between two advertisements, longer in large clusters.
 const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
+/// Changes are advertised at once, but only after this time for each peer since the last advertisement. Otherwise each link that comes up
+/// in a starting cluster would cost a packet to every node.
+const ROUTES_PAUSE: Duration = Duration::from_millis(2);
 /// Maximum number of routes in a packet, which then fits every path.
 const ROUTES_MAX: usize = 64;
 /// Messages remembered that were forwarded to nodes without detours: their fragments must share a number.
@@ -43,33 +47,54 @@ fn report(outbox: &mut Outbox, host: &mut Host) {
 }
 
 impl Knet {
-    /// Updates the detours after a change of links or of the neighbours' routes.
+    /// Updates the detours after a change of links.
     pub(super) fn reroute(&mut self, now: Instant) {
-        let detours: Vec<_> = self
-            .hosts
-            .iter()
-            .map(|host| self.detour_to(now, host.id))
+        self.reroute_hosts(now, 0..self.hosts.len());
+    }
+
+    /// Updates the detours to the hosts at these indices.
+    fn reroute_hosts(&mut self, now: Instant, indices: impl IntoIterator<Item = usize>) {
+        let detours: Vec<_> = indices
+            .into_iter()
+            .map(|index| (index, self.detour_to(now, self.hosts[index].id)))
             .collect();
-        for (host, detour) in self.hosts.iter_mut().zip(detours) {
+        for (index, detour) in detours {
+            let host = &mut self.hosts[index];
             host.detour = detour;
             let reach = host.reach();
             if reach == host.reach.0 {
                 continue;
             }
             host.reach = (reach, now);
-            self.next_routes = now;
             match reach {
                 Reach::None => host.forget(),
-                // The node may come back as another process, and duplicates do no harm.
-                Reach::Detour(_) => host.inbox.reset(),
-                Reach::Direct => {}
+                // libknet may come back as another process without a ping that says so, and duplicates do no harm.
+                Reach::Detour(_) if !host.numbers.is_checked() => host.inbox.reset(),
+                Reach::Detour(_) | Reach::Direct => {}
             }
             if !matches!(reach, Reach::Detour(_)) {
                 report(&mut self.outbox, host);
             }
+            self.advertise_soon(now);
         }
         self.measure();
         self.wake = now;
+    }
+
+    pub(super) fn advertise_soon(&mut self, now: Instant) {
+        let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
+        let soon = now.max(self.last_routes + ROUTES_PAUSE * peers);
+        self.next_routes = self.next_routes.min(soon);
+        self.wake = self.wake.min(soon);
+    }
+
+    /// Returns true if messages to the host at `index` also go through its relay.
+    pub(super) fn takes_detour(&self, now: Instant, index: usize) -> bool {
+        let host = &self.hosts[index];
+        let relay = host.detour.filter(|_| host.is_silent(now));
+        let relay = relay.and_then(|(relay, _)| self.find(relay));
+        // If the best relay is silent too, the fault is rather here, or everything is slow, and copies would only add to that.
+        relay.is_some_and(|relay| !host.is_direct() || !self.hosts[relay].is_silent(now))
     }
 
     /// Chooses another relay for nodes whose relay has stopped answering, long before its links go down.
@@ -78,12 +103,14 @@ impl Knet {
             self.find(relay)
                 .is_some_and(|index| self.hosts[index].is_suspect(now))
         };
-        let must_change = |host: &Host| {
+        let must_change = |&index: &usize| {
+            let host = &self.hosts[index];
             host.detour.is_some_and(|(relay, _)| is_silent(relay))
                 && self.detour_to(now, host.id) != host.detour
         };
-        if self.hosts.iter().any(must_change) {
-            self.reroute(now);
+        let changed: Vec<_> = (0..self.hosts.len()).filter(must_change).collect();
+        if !changed.is_empty() {
+            self.reroute_hosts(now, changed);
         }
     }
 
@@ -106,6 +133,7 @@ impl Knet {
             return;
         }
         let part = u32::try_from(self.hosts.len() / 16).unwrap_or(u32::MAX);
+        self.last_routes = now;
         self.next_routes = now + ROUTES_INTERVAL * part.saturating_add(1);
         for host in &mut self.hosts {
             if now - host.reach.1 >= REPORT_DELAY {
@@ -115,46 +143,34 @@ impl Knet {
         for index in 0..self.hosts.len() {
             let to = self.hosts[index].id;
             if !self.hosts[index].is_direct() {
+                // Its messages are only accepted after an answer.
+                if !self.hosts[index].numbers.is_known() {
+                    self.ask_through_relay(now, index);
+                }
                 continue;
             }
             let others = self.hosts.iter().filter(|host| host.id != to);
             let routes: Vec<_> = others
                 .map(|host| self.route_to(host, to).encode())
                 .collect();
-            self.send_routes(index, &routes);
+            self.send_routes(now, index, &routes);
         }
     }
 
-    fn send_routes(&mut self, index: usize, routes: &[[u8; 5]]) {
-        let Some(up) = self.hosts[index].links.iter().find(|link| link.is_up) else {
-            return;
-        };
+    fn send_routes(&mut self, now: Instant, index: usize, routes: &[[u8; 5]]) {
         for routes in routes.chunks(ROUTES_MAX) {
+            self.count(now);
+            let Some(up) = self.hosts[index].links.iter().find(|link| link.is_up) else {
+                return;
+            };
             let routes = Routes {
                 link: up.number,
+                number: self.number,
                 routes,
             };
             let bytes = self.outbox.seal(Body::Routes(routes), |_| ());
             self.outbox.transmit(up, PacketType::Data, bytes);
         }
-    }
-
-    /// Withdraws the routes to a restarted node for a moment, since members that reach it over this node can't see the restart.
-    pub(super) fn report_restart(&mut self, now: Instant, index: usize) {
-        if !self.config.detours {
-            return;
-        }
-        let node = number(self.hosts[index].id);
-        let gone = Route {
-            node,
-            hops: 0,
-            payload: 0,
-        }
-        .encode();
-        for other in (0..self.hosts.len()).filter(|&other| other != index) {
-            self.send_routes(other, &[gone]);
-        }
-        (self.next_routes, self.wake) = (now, now);
     }
 
     /// Returns this node's route to a host as advertised to `neighbour`: none that leads over the neighbour itself.
@@ -185,15 +201,20 @@ impl Knet {
 
     /// A neighbour advertised its routes.
     pub(super) fn on_routes(&mut self, now: Instant, index: usize, routes: Routes<'_>) {
-        let mut is_changed = false;
-        for route in routes.iter() {
+        if !self.hosts[index].numbers.accept_routes(routes.number) {
+            return self.doubt(now, index);
+        }
+        let mut changed = Vec::new();
+        for route in routes.iter().filter(|_| self.config.detours) {
             let node = NodeId(route.node.into());
-            if self.config.detours && self.find(node).is_some() {
-                is_changed |= self.hosts[index].routes.insert(node, route) != Some(route);
+            if let Some(to) = self.find(node)
+                && self.hosts[index].routes.insert(node, route) != Some(route)
+            {
+                changed.push(to);
             }
         }
-        if is_changed {
-            self.reroute(now);
+        if !changed.is_empty() {
+            self.reroute_hosts(now, changed);
         }
     }
 
@@ -253,6 +274,7 @@ impl Knet {
         }
         let origin = self.find(origin).ok_or(DropReason::Node)?;
         if to == self.config.me {
+            self.check_number(now, origin, data.number())?;
             return self.data(origin, &data);
         }
         relaying.hops = relaying
@@ -266,8 +288,8 @@ impl Knet {
             self.forward(now, next, Body::Detour(Detour { relaying, data }), |_| ());
         } else {
             // libknet accepts data only from their sender's own address, so the message gets this node's id and number.
-            let seq = self.renumber(now, relaying.origin, data.seq);
-            self.forward(now, next, Body::Data(Data { seq, ..data }), |_| ());
+            let (epoch, seq) = halves(self.renumber(now, relaying.origin, data.number()));
+            self.forward(now, next, Body::Data(Data { seq, epoch, ..data }), |_| ());
         }
         Ok(())
     }
@@ -289,11 +311,11 @@ impl Knet {
     }
 
     /// Returns this node's number for a forwarded message, the same for all of its fragments.
-    fn renumber(&mut self, now: Instant, origin: u16, seq: u16) -> u16 {
+    fn renumber(&mut self, now: Instant, origin: u16, number: u32) -> u32 {
         let known = self
             .renumbered
             .iter()
-            .find(|known| (known.0, known.1) == (origin, seq));
+            .find(|known| (known.0, known.1) == (origin, number));
         if let Some(&(_, _, own)) = known {
             return own;
         }
@@ -301,7 +323,7 @@ impl Knet {
         if self.renumbered.len() == RENUMBERED_MAX {
             self.renumbered.pop_front();
         }
-        self.renumbered.push_back((origin, seq, self.seq));
-        self.seq
+        self.renumbered.push_back((origin, number, self.number));
+        self.number
     }
 }

@@ -14,42 +14,92 @@ use crate::link::Link;
 
 /// After a quick restart, libknet may still send for a moment before it takes the link down because the port was closed.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
+/// Until then, up to 200 ms, it answers no pings. So silent peers are pinged again after the first time, and awaited until the second.
+const MUTE_TIMES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(300));
 
-/// Returns true if the node answers pings, but its end of every link is probably still down.
-fn is_awaited(host: &Host, now: Instant, started: Instant) -> bool {
-    let may_come_up = |link: &Link| {
-        let longest = link
-            .timing
-            .ping_interval
-            .saturating_mul(link.timing.pong_count.saturating_add(2));
-        link.is_answering(now) && now - started < longest
-    };
-    // A node advertises its routes as soon as its link is up.
-    let accepts =
-        host.has_sent || !host.routes.is_empty() || host.links.iter().any(Link::is_up_at_peer);
-    host.links.iter().any(may_come_up) && !accepts
+/// The wait of a starting node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Joining {
+    started: Instant,
+    /// True if a token has arrived: the ring hasn't noticed the restart, and stalls until this node joins.
+    has_token: bool,
+    /// True once silent peers have been pinged again.
+    has_repeated: bool,
+}
+
+impl Joining {
+    pub(super) fn new(started: Instant) -> Self {
+        Self {
+            started,
+            has_token: false,
+            has_repeated: false,
+        }
+    }
+
+    /// Returns when silent peers are pinged again, or no longer awaited.
+    pub(super) fn deadline(self, now: Instant) -> Option<Instant> {
+        if self.has_repeated {
+            Some(self.started + MUTE_TIMES.1).filter(|&end| end > now)
+        } else {
+            Some(self.started + MUTE_TIMES.0)
+        }
+    }
+
+    /// Returns true if the node may be running, but its end of every link is probably still down.
+    fn awaits(self, host: &Host, now: Instant) -> bool {
+        let (links, waited) = (|| host.links.iter(), now - self.started);
+        if links().all(|link| link.pongs() == 0) {
+            return waited < MUTE_TIMES.1 && !links().any(Link::was_refused);
+        }
+        let may_come_up = |link: &Link| {
+            let longest = link
+                .timing
+                .ping_interval
+                .saturating_mul(link.timing.pong_count.saturating_add(2));
+            link.is_answering(now) && waited < longest
+        };
+        let missed_restart = self.has_token && links().any(Link::answered_first);
+        // A node advertises its routes as soon as its link is up.
+        let accepts = host.has_sent || !host.routes.is_empty() || links().any(Link::is_up_at_peer);
+        links().any(may_come_up) && !accepts && !missed_restart
+    }
 }
 
 impl Knet {
     /// The host at `index` has sent a message, so its link is up.
     pub(super) fn note_data(&mut self, now: Instant, index: usize, is_broadcast: bool) {
-        let Some(started) = self.joining else { return };
-        if is_broadcast {
-            self.hosts[index].has_sent |= now - started >= REFUSAL_DELAY;
-            self.join_if_accepted(now);
-        } else {
-            // A token: the ring hasn't noticed the restart, and stalls until this node joins.
-            self.join(now);
+        let Some(joining) = &mut self.joining else {
+            return;
+        };
+        joining.has_token |= !is_broadcast;
+        self.hosts[index].has_sent |= now - joining.started >= REFUSAL_DELAY;
+        self.join_if_accepted(now);
+    }
+
+    /// Pings the peers again that haven't answered, once libknet would.
+    pub(super) fn ping_mute_peers(&mut self, now: Instant) {
+        let seq = self.seq();
+        let Some(joining) = &mut self.joining else {
+            return;
+        };
+        if now < joining.started + MUTE_TIMES.0
+            || core::mem::replace(&mut joining.has_repeated, true)
+        {
+            return;
+        }
+        let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
+        for link in links.filter(|link| link.pongs() == 0 && !link.was_refused()) {
+            self.outbox.ping(now, link, seq, true);
         }
     }
 
     /// Ends the wait once a link could come up and no peer is awaited.
     pub(super) fn join_if_accepted(&mut self, now: Instant) {
-        let Some(started) = self.joining else { return };
+        let Some(joining) = self.joining else { return };
         let mut links = self.hosts.iter().flat_map(|host| &host.links);
         if links
             .any(|link| link.is_ready() || link.pongs() > 0 && link.stats.received.data.packets > 0)
-            && !self.hosts.iter().any(|host| is_awaited(host, now, started))
+            && !self.hosts.iter().any(|host| joining.awaits(host, now))
         {
             self.join(now);
         }

@@ -4,6 +4,7 @@ mod checks;
 mod detours;
 mod joining;
 mod receiving;
+mod refusals;
 mod sending;
 mod states;
 mod timers;
@@ -15,7 +16,9 @@ use core::net::IpAddr;
 use bytes::Bytes;
 use ringwright_totem::{Instant, NodeId};
 
+use self::joining::Joining;
 use crate::crypto::{Slots, Suite};
+use crate::fresh::halves;
 use crate::host::Host;
 use crate::link::Link;
 use crate::outbox::Outbox;
@@ -35,38 +38,40 @@ pub struct Knet {
     /// Ascending.
     hosts: Vec<Host>,
     outbox: Outbox,
-    /// Number of the last message sent.
-    seq: u16,
+    /// The [number](crate::packet::Data::number) of the last message sent.
+    number: u32,
     /// Payload bytes in each packet of a message.
     payload: usize,
     /// No later than the earliest deadline.
     wake: Instant,
     /// The packets of the message being sent.
     sealed: Vec<Bytes>,
-    /// When routes are advertised next.
+    /// When routes were advertised last, and when they are next.
+    last_routes: Instant,
     next_routes: Instant,
     /// Messages forwarded to nodes without detours: origin, its number and this node's, oldest first.
-    renumbered: VecDeque<(u16, u16, u16)>,
-    /// When this node started, as long as it waits for its peers to bring up their links.
-    joining: Option<Instant>,
+    renumbered: VecDeque<(u16, u32, u32)>,
+    /// Present as long as this node waits for its peers to bring up their links.
+    joining: Option<Joining>,
 }
 
 impl Knet {
     /// Starts with links that are down. `slots` holds the credentials.
-    pub fn new(now: Instant, config: Config, slots: Slots) -> Result<Self, Rejected> {
+    pub fn new(now: Instant, config: Config, mut slots: Slots) -> Result<Self, Rejected> {
         config.check().map_err(Rejected::Config)?;
         let mut knet = Self {
+            number: u32::from(slots.random().max(1)) << 16,
             outbox: Outbox::new(config.me, slots),
             hosts: Vec::new(),
-            seq: 0,
             payload: 0,
             wake: now,
             sealed: Vec::new(),
+            last_routes: Instant::ZERO,
             next_routes: now,
             renumbered: VecDeque::new(),
             // With a single peer, there is no ring to stall.
             joining: (config.nodes.keys().filter(|id| **id != config.me).count() > 1)
-                .then_some(now),
+                .then(|| Joining::new(now)),
             config: config.clone(),
         };
         knet.reconfigure(now, config)?;
@@ -74,13 +79,14 @@ impl Knet {
     }
 
     /// Declares that the node was running before with other sockets, such as before its address went away for a moment. It then doesn't
-    /// wait for its peers to bring up their links, which a starting node does.
+    /// wait for its peers to bring up their links, which a starting node does, and goes on from the last [`Knet::number`].
     #[must_use]
-    pub fn resumed(self) -> Self {
-        Self {
-            joining: None,
-            ..self
-        }
+    pub fn resumed(mut self, number: u32) -> Self {
+        self.number = number;
+        self.joining = None;
+        let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
+        links.for_each(|link| link.miss(self.wake));
+        self
     }
 
     /// Handles an input. An invalid input is an error and changes nothing. Drain all outputs before the next input.
@@ -97,7 +103,8 @@ impl Knet {
             Input::Send { to, message } => self.send(now, to, message)?,
             Input::Check(node) => self.check(now, node)?,
             Input::Timeout => self.timeout(now),
-            Input::Unreachable { link, to } => self.refused(now, link, to),
+            Input::Refused { link, to, quoted } => self.refused(now, link, to, quoted),
+            Input::Unreachable { link, to } => self.lose_socket(now, link, to),
             Input::TooLong { link, to, mtu } => self.too_long(now, link, to, mtu),
             Input::SendTrouble {
                 link,
@@ -158,6 +165,11 @@ impl Knet {
             .is_some_and(|index| self.hosts[index].is_reachable())
     }
 
+    /// Returns the [number](crate::packet::Data::number) of the last message sent.
+    pub fn number(&self) -> u32 {
+        self.number
+    }
+
     /// Returns the counters.
     pub fn stats(&self) -> Stats {
         self.outbox.stats
@@ -166,6 +178,11 @@ impl Knet {
     /// Returns the cipher and hash that are used for sending.
     pub fn suite(&self) -> Suite {
         self.outbox.slots.suite()
+    }
+
+    /// Returns the sequence number of the last message sent.
+    fn seq(&self) -> u16 {
+        halves(self.number).1
     }
 
     fn find(&self, node: NodeId) -> Option<usize> {

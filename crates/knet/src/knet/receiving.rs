@@ -7,12 +7,13 @@ use core::net::IpAddr;
 use ringwright_totem::{Instant, NodeId};
 
 use super::{Knet, TARGET};
+use crate::fresh::halves;
 use crate::inbox::Received;
-use crate::link::PROMPT_LATENCY;
+use crate::link::{Link, Redundancy};
 use crate::mtu::Discovery;
 use crate::outbox::read_clock;
 use crate::packet::{Body, Data, Packet, Ping, Probe};
-use crate::seen::SenderState;
+use crate::policy::LinkSet;
 use crate::{Cause, DropReason, Output};
 
 impl Knet {
@@ -73,6 +74,7 @@ impl Knet {
             Body::Data(data) => {
                 received.data.add(len);
                 let number = path.number;
+                self.check_number(now, index, data.number())?;
                 self.note_data(now, index, data.broadcast);
                 self.admit(now, index, number)?;
                 self.data(index, &data)?;
@@ -89,14 +91,14 @@ impl Knet {
             Body::Routes(routes) => self.on_routes(now, index, routes),
             Body::Ping(ping) => {
                 received.ping.add(len);
-                self.outbox.pong(path, ping);
+                self.outbox.pong(path, ping, self.number);
                 if !path.is_up {
                     self.wake = now;
                 }
-                match host.inbox.ping(ping) {
-                    SenderState::Alive => {}
-                    SenderState::Restarted => self.report_restart(now, index),
-                    SenderState::Replayed => return Err(DropReason::Replayed),
+                if !host.numbers.is_checked() {
+                    host.inbox.ping(ping);
+                } else if host.numbers.is_surprising_seq(ping.seq) {
+                    self.doubt(now, index);
                 }
             }
             Body::Pong(ping) => {
@@ -121,6 +123,61 @@ impl Knet {
         if let Some(link) = self.link_to(link, from) {
             link.stats.unreadable += 1;
         }
+    }
+
+    /// Refuses a message that is a replay, or comes from a process that hasn't answered yet.
+    pub(super) fn check_number(
+        &mut self,
+        now: Instant,
+        index: usize,
+        number: u32,
+    ) -> Result<(), DropReason> {
+        let numbers = &mut self.hosts[index].numbers;
+        if numbers.accept(number) {
+            return Ok(());
+        }
+        let reason = if numbers.is_known() {
+            DropReason::Replayed
+        } else {
+            DropReason::Early
+        };
+        self.doubt(now, index);
+        Err(reason)
+    }
+
+    /// A packet is either old, or the host at `index` has restarted: asks it soon.
+    pub(super) fn doubt(&mut self, now: Instant, index: usize) {
+        let host = &mut self.hosts[index];
+        host.links.iter_mut().for_each(Link::doubt);
+        self.wake = self.wake.min(host.next_ping(LinkSet::ALL, now));
+        if host.is_silent(now) {
+            self.ask_through_relay(now, index);
+        }
+    }
+
+    /// The host at `index` has answered the ping that left at `sent` with its number. Returns true if it has restarted.
+    pub(super) fn on_answer(
+        &mut self,
+        now: Instant,
+        index: usize,
+        sent: Instant,
+        number: u32,
+    ) -> bool {
+        let host = &mut self.hosts[index];
+        let is_restart = host.numbers.prove(now, sent, number);
+        if is_restart {
+            host.inbox.reset();
+            host.links.iter_mut().for_each(Link::on_restart);
+            // Its port really was closed.
+            self.end_checks(now, index, Instant::from_nanos(u64::MAX));
+            self.advertise_soon(now);
+            // It may wait seconds for libknet before it says so by a JOIN.
+            if matches!(halves(number), (1.., 0)) {
+                let node = self.hosts[index].id;
+                self.outbox.outputs.push_back(Output::Restarted(node));
+            }
+        }
+        is_restart
     }
 
     /// Handles data that arrived directly or on a detour.
@@ -173,27 +230,32 @@ impl Knet {
     }
 
     fn pong(&mut self, now: Instant, index: usize, ping: Ping) {
-        let host = &mut self.hosts[index];
-        let Ok(sent) = u64::try_from(read_clock(ping.time)) else {
+        let Ok(sent) = u64::try_from(read_clock(ping.time)).map(Instant::from_nanos) else {
             return;
         };
+        let link = self.hosts[index].link(ping.link);
+        if !link.is_some_and(|link| link.pong(now, sent)) {
+            return;
+        }
+        self.on_answer(now, index, sent, ping.number);
+        let host = &mut self.hosts[index];
+        let is_needed = host.redundancy(ping.link) == Redundancy::Unreachable
+            && (host.is_direct() || host.detour.is_none());
         let Some(link) = host.link(ping.link) else {
             return;
         };
-        let Some(latency) = link.pong(now, Instant::from_nanos(sent)) else {
-            return;
-        };
+        link.overrule(now, sent);
         if !link.is_up {
             self.wake = now;
             if link.pongs() == 1 {
                 link.path = Discovery::new(now);
             }
         }
-        if link.is_ready() {
+        if link.is_ready() || is_needed && link.is_missed(now) && link.pongs() > 0 {
             if self.joining.is_none() {
                 self.bring_up(now, index, ping.link);
             }
-        } else if latency <= PROMPT_LATENCY.max(link.stats.latency.mean * 2) {
+        } else if link.is_prompt(now - sent) {
             let others = host
                 .links
                 .iter_mut()

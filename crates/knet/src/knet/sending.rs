@@ -4,6 +4,7 @@ use bytes::Bytes;
 use ringwright_totem::{Instant, Target};
 
 use super::{Knet, MESSAGE_LEN_MAX, MESSAGE_LEN_MIN, TARGET};
+use crate::fresh::{halves, next};
 use crate::host::Host;
 use crate::outbox::Outbox;
 use crate::packet::Data;
@@ -44,8 +45,8 @@ impl Knet {
                 carry(&mut self.outbox, host, now, links, bytes);
             }
             self.wake = self.wake.min(host.next_ping(links, now));
-            if host.detour.is_some() && host.is_silent(now) {
-                for data in cut(self.seq, to, message, self.payload) {
+            if self.takes_detour(now, index) {
+                for data in cut(self.number, to, message, self.payload) {
                     self.send_detour(now, index, data, |packet| address(packet, &data, to));
                 }
             }
@@ -53,12 +54,13 @@ impl Knet {
         Ok(())
     }
 
-    /// Assigns the next sequence number. 0 is reserved.
+    /// Assigns the next number.
     pub(super) fn count(&mut self, now: Instant) {
-        self.seq = self.seq.checked_add(1).unwrap_or(1);
-        if self.seq.is_multiple_of(EXTRA_PING) {
+        self.number = next(self.number);
+        let seq = self.seq();
+        if seq.is_multiple_of(EXTRA_PING) {
             for link in self.hosts.iter_mut().flat_map(|host| &mut host.links) {
-                self.outbox.ping(now, link, self.seq, false);
+                self.outbox.ping(now, link, seq, false);
             }
         }
     }
@@ -66,7 +68,7 @@ impl Knet {
     /// Splits a message into packets and encrypts them.
     fn seal(&mut self, to: Target, message: &[u8]) {
         self.sealed.clear();
-        let fragments = cut(self.seq, to, message, self.payload);
+        let fragments = cut(self.number, to, message, self.payload);
         let patch = |packet: &mut [u8], data: &Data<'_>| address(packet, data, to);
         self.sealed
             .extend(self.outbox.seal_fragments(fragments, patch));
@@ -74,13 +76,15 @@ impl Knet {
 }
 
 /// Splits a message into fragments of `payload` bytes.
-fn cut(seq: u16, to: Target, message: &[u8], payload: usize) -> impl Iterator<Item = Data<'_>> {
+fn cut(number: u32, to: Target, message: &[u8], payload: usize) -> impl Iterator<Item = Data<'_>> {
+    let (epoch, seq) = halves(number);
     let fragments = u8::try_from(message.len().div_ceil(payload))
         .expect("at most 255 fragments, even with the smallest MTU");
     (1..=fragments)
         .zip(message.chunks(payload))
         .map(move |(fragment, payload)| Data {
             seq,
+            epoch,
             compression: 0,
             broadcast: to == Target::All,
             fragments,

@@ -27,7 +27,7 @@ impl Knet {
         let Some(link) = host.link(number).filter(|link| link.is_up) else {
             return;
         };
-        link.take_down();
+        link.take_down(now, cause);
         self.outbox.event(Event::LinkDown {
             node,
             link: number,
@@ -42,7 +42,7 @@ impl Knet {
         let host = &mut self.hosts[index];
         let lost = host.take_in_flight(number);
         let links = host.choose(now, &self.config);
-        let is_silent = host.is_silent(now);
+        let takes_detour = self.takes_detour(now, index);
         for bytes in lost {
             self.outbox.stats.resent += 1;
             let host = &mut self.hosts[index];
@@ -52,7 +52,7 @@ impl Knet {
                     self.outbox.transmit(link, PacketType::Data, bytes.clone());
                 }
             }
-            if is_silent {
+            if takes_detour {
                 self.resend_by_detour(now, index, &bytes);
             }
         }
@@ -83,11 +83,11 @@ impl Knet {
         self.measure();
     }
 
-    pub(super) fn refused(&mut self, now: Instant, number: u8, to: IpAddr) {
+    pub(super) fn lose_socket(&mut self, now: Instant, number: u8, to: IpAddr) {
         for index in 0..self.hosts.len() {
             let link = self.hosts[index].link(number);
             if link.is_some_and(|link| link.address.ip() == to) {
-                self.take_down(now, index, number, Cause::Refused);
+                self.take_down(now, index, number, Cause::NoSocket);
             }
         }
     }

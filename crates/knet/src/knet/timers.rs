@@ -9,18 +9,21 @@ use crate::Cause;
 use crate::link::{Link, Redundancy};
 
 /// A timer that is this late shows that the process was paused.
-const PAUSE: Duration = Duration::from_millis(100);
+const PAUSE: Duration = Duration::from_millis(10);
 
 impl Knet {
     pub(super) fn timeout(&mut self, now: Instant) {
         if now < self.wake {
             return;
         }
-        if now - self.wake >= PAUSE {
+        let late = now - self.wake;
+        if late >= PAUSE {
             let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
-            links.for_each(|link| link.on_pause(now));
+            links.for_each(|link| link.on_pause(now, late));
         }
+        self.ping_mute_peers(now);
         for index in 0..self.hosts.len() {
+            self.end_checks(now, index, now);
             for place in 0..self.hosts[index].links.len() {
                 let link = &self.hosts[index].links[place];
                 let number = link.number;
@@ -39,7 +42,7 @@ impl Knet {
     /// A pong has arrived: don't wake up to repeat its ping.
     pub(super) fn postpone_wakeup(&mut self, now: Instant) {
         if self.wake > now {
-            self.wake = self.next_deadline(now).max(now);
+            self.wake = self.next_deadline(now);
         }
     }
 
@@ -48,12 +51,16 @@ impl Knet {
             host.links.iter().flat_map(|link| {
                 let ping = Some(link.next_ping(host.redundancy(link.number)));
                 let probe = self.is_measured(link).then(|| link.path.deadline());
-                [ping, link.down_at(), probe].into_iter().flatten()
+                [ping, link.down_at(), link.refused_at(), probe]
+                    .into_iter()
+                    .flatten()
             })
         });
         let routes = (self.hosts.len() > 1 && self.config.detours).then_some(self.next_routes);
-        let next = deadlines.chain(routes).min();
-        next.unwrap_or(now + Duration::from_hours(1))
+        let joining = self.joining.and_then(|joining| joining.deadline(now));
+        let next = deadlines.chain(routes).chain(joining).min();
+        // A deadline in the past would look like a pause of this process.
+        next.map_or(now + Duration::from_hours(1), |next| next.max(now))
     }
 
     /// Returns true if the path's MTU is discovered, and the node answers.
@@ -62,13 +69,14 @@ impl Knet {
     }
 
     fn ping_if_due(&mut self, now: Instant, index: usize, place: usize) {
+        let seq = self.seq();
         let host = &mut self.hosts[index];
         let redundancy = host.redundancy(host.links[place].number);
         let link = &mut host.links[place];
         if link.next_ping(redundancy) > now {
             return;
         }
-        self.outbox.ping(now, link, self.seq, true);
+        self.outbox.ping(now, link, seq, true);
         if redundancy != Redundancy::Redundant || !link.is_up || !link.is_suspect(now) {
             return;
         }
@@ -80,11 +88,13 @@ impl Knet {
         let mut has_link = false;
         for other in others {
             // Their answers distinguish a dead link from a paused node.
-            self.outbox.ping(now, other, self.seq, true);
+            if !other.is_failing() {
+                self.outbox.ping(now, other, seq, true);
+            }
             has_link |= !other.is_suspect(now);
         }
-        let has_path = has_link || host.detour.is_some() && host.is_silent(now);
-        if has_path && !core::mem::replace(&mut host.links[place].is_resent, true) {
+        let has_path = has_link || self.takes_detour(now, index);
+        if has_path && !core::mem::replace(&mut self.hosts[index].links[place].is_resent, true) {
             self.resend(now, index, number);
         }
     }
@@ -93,13 +103,14 @@ impl Knet {
         if !self.is_measured(&self.hosts[index].links[place]) {
             return;
         }
+        let seq = self.seq();
         let link = &mut self.hosts[index].links[place];
         let (number, before) = (link.number, link.path.size());
-        let wait = link.stats.latency.mean * 4;
+        let wait = link.patience() * 2;
         let (answered, interval) = (link.answered(), self.config.mtu_interval);
         if let Some(aim) = link.path.poll(now, answered, wait, interval) {
             if link.path.is_repeating() {
-                self.outbox.ping(now, link, self.seq, true);
+                self.outbox.ping(now, link, seq, true);
             }
             self.outbox.probe(link, aim);
         }

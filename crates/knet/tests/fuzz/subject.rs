@@ -72,6 +72,11 @@ fn inputs(mut data: &[u8]) {
                 }
             }
             4 if link >= 0x80 => Input::Check(NodeId(which.into())),
+            4 if link >= 0x40 => Input::Refused {
+                link: link % 2,
+                to,
+                quoted: content,
+            },
             4 => Input::Unreachable { link: link % 2, to },
             5 if link >= 0x80 => Input::SendTrouble {
                 link: link % 2,
@@ -127,7 +132,9 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
                 }
             }
             Some(Output::Deliver { message, .. }) => assert!(message.len() <= MESSAGE_LEN_MAX),
-            Some(Output::Event(_) | Output::Relayed(_)) => {}
+            Some(
+                Output::Event(_) | Output::Relayed(_) | Output::Gone(_) | Output::Restarted(_),
+            ) => {}
         }
     }
 }

@@ -200,7 +200,8 @@ impl Reader {
         if !train::is_clear(payload) {
             return (Vec::new(), Suite::CLEAR);
         }
-        let is_ping = matches!(payload[1], 0x81 | 0x82);
+        // The pongs of ringwright are longer.
+        let is_ping = payload[1] == 0x81;
         if let Some(tag) = payload.len().checked_sub(PING_LEN).filter(|_| is_ping)
             && Hash::ALL.iter().any(|hash| hash.tag_len() == tag)
         {
@@ -316,7 +317,6 @@ fn describe(reason: DropReason) -> String {
             format!("knet message compressed with {model}, which is not supported")
         }
         DropReason::Misdirected => "knet data of a network device (nozzle)".into(),
-        DropReason::Replayed => "knet message with a sequence number outside the window".into(),
         _ => "knet fragment that contradicts the others".into(),
     }
 }

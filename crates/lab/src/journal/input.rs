@@ -93,9 +93,15 @@ pub(super) fn reconfigured(config: &Config) -> String {
 
 fn link_hint(hint: LinkHint) -> EntryBody {
     match hint {
-        LinkHint::PortUnreachable(node) => {
+        LinkHint::PortUnreachable(node) | LinkHint::ProcessGone(node) => {
             let text = format!("the host of node {node} refuses datagrams");
             EntryBody::new("refused", text)
+                .at(Detail::Groups)
+                .with("node", node.0)
+        }
+        LinkHint::Restarted(node) => {
+            let text = format!("a new process of node {node} answers");
+            EntryBody::new("restarted", text)
                 .at(Detail::Groups)
                 .with("node", node.0)
         }

@@ -18,6 +18,15 @@ pub enum LinkHint {
     LinkDown,
     /// This node is reached through another member, so unanswered pings say nothing about its host.
     Relayed(NodeId),
+    /// As [`LinkHint::PortUnreachable`], and this node's process has since been asked in vain for [`LinkHint::CHECK_TIME`].
+    ProcessGone(NodeId),
+    /// A new process of this node has answered, so the member is gone. That is its own word, and counts even without early detection.
+    Restarted(NodeId),
+}
+
+impl LinkHint {
+    /// The least time for which a transport checks a refusal. It counts towards the wait for the node's JOIN.
+    pub const CHECK_TIME: Duration = Duration::from_millis(25);
 }
 
 /// Early detection settings: when to suspect nodes and how long to wait for them. corosync has no equivalent.

@@ -71,6 +71,8 @@ pub enum GatherReason {
     Reinstate,
     /// 19: a member's host doesn't answer pings, but another one does.
     Unreachable(NodeId),
+    /// 20: a new process of a member has answered.
+    Restarted(NodeId),
 }
 
 impl GatherReason {
@@ -97,6 +99,7 @@ impl GatherReason {
             Self::Unplugged => 17,
             Self::Reinstate => 18,
             Self::Unreachable(_) => 19,
+            Self::Restarted(_) => 20,
         }
     }
 }
@@ -120,6 +123,7 @@ impl fmt::Display for GatherReason {
             Self::JoinInRecovery => "a JOIN during recovery",
             Self::InterfaceUp => "start",
             Self::Refused(node) => return write!(f, "the host of node {node} refuses datagrams"),
+            Self::Restarted(node) => return write!(f, "node {node} has restarted"),
             Self::Unreachable(node) => {
                 return write!(f, "the host of node {node} doesn't answer pings");
             }

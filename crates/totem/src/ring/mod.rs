@@ -21,6 +21,7 @@ mod detection;
 mod event;
 mod flow;
 mod gather;
+mod gone;
 pub mod keys;
 mod lists;
 mod operational;
@@ -38,6 +39,7 @@ pub mod timing;
 mod window;
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
 
@@ -203,12 +205,18 @@ impl Ring {
         self.cx.on_wakeup(now);
         let detection = &self.cx.timing.detection;
         match hint {
-            LinkHint::PortUnreachable(node) if detection.refused => self.on_refused(node),
+            LinkHint::PortUnreachable(node) if detection.refused => {
+                self.on_refused(node, Duration::ZERO);
+            }
+            LinkHint::ProcessGone(node) if detection.refused => {
+                self.on_refused(node, LinkHint::CHECK_TIME);
+            }
             LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
+            LinkHint::Restarted(node) => self.on_restarted(node),
             LinkHint::HostUp(node) => self.cx.pings.answer(node, now),
             LinkHint::ProcessUp(node) => self.cx.outsiders.on_message(node, now),
             LinkHint::Relayed(node) => self.cx.pings.forget(node),
-            LinkHint::PortUnreachable(_) | LinkHint::LinkDown => {}
+            LinkHint::PortUnreachable(_) | LinkHint::ProcessGone(_) | LinkHint::LinkDown => {}
         }
         self.process_loopback(source);
     }
@@ -431,19 +439,6 @@ impl Ring {
             Phase::Commit(phase) => phase.members().to_vec(),
             Phase::Recovery(phase) => phase.members.clone(),
             Phase::Operational(_) => self.cx.installed.members.clone(),
-        }
-    }
-
-    fn on_refused(&mut self, node: NodeId) {
-        let now = self.cx.now;
-        let concerns = node != self.cx.me && self.ring_members().contains(&node);
-        if !concerns || !self.cx.suspicions.accepts_refusal(node, now) {
-            return;
-        }
-        self.cx.suspicions.add(node, now, Reason::Refused);
-        match &mut self.phase {
-            Phase::Gather(phase) => phase.on_refused(&mut self.cx, node),
-            _ => self.gather(GatherReason::Refused(node)),
         }
     }
 

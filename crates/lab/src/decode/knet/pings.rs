@@ -302,6 +302,7 @@ mod tests {
             time: clock,
             seq: 0,
             timed: true,
+            number: 0,
         };
         let mut say = |from: u8, to: u8, kind| {
             pings.record(&Signal {

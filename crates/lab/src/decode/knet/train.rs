@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use ringwright_knet::crypto::BLOCK_LEN;
-use ringwright_knet::packet::{Body, PING_LEN, Packet};
+use ringwright_knet::packet::{Body, Detour, PING_LEN, Packet};
 use ringwright_knet::{Cipher, Opener};
 use ringwright_totem::wire::MAGIC;
 
@@ -12,7 +12,13 @@ use super::opened;
 /// Returns true if bytes look like a packet that isn't encrypted; random ones do so once in ten million.
 pub(super) fn is_clear(bytes: &[u8]) -> bool {
     // Newer versions of libknet put their protocol version into the fifth byte.
-    matches!(bytes, [1, _, _, _, 0..=8, 0, ..]) && Packet::decode(bytes).is_ok()
+    let [1, _, _, _, 0..=8, epoch, ..] = *bytes else {
+        return false;
+    };
+    Packet::decode(bytes).is_ok_and(|packet| match packet.body {
+        Body::Data(data) | Body::Detour(Detour { data, .. }) => epoch == 0 || data.channel == 0,
+        _ => epoch == 0,
+    })
 }
 
 /// Returns the packets of a readable datagram, without the HMAC of `tag` bytes that follows each.
@@ -22,10 +28,10 @@ pub(super) fn clear(payload: &Bytes, tag: usize) -> Vec<Bytes> {
         let packets = packets.map(|part| part.slice(..part.len().saturating_sub(tag)));
         packets.collect::<Vec<_>>()
     };
-    let sender = &payload[2..6];
+    let sender = &payload[2..5];
     let lens = (PING_LEN..payload.len()).filter(|&len| {
         let next = &payload[len..];
-        next[0] == 1 && next.get(2..6) == Some(sender)
+        next[0] == 1 && next.get(2..5) == Some(sender)
     });
     let mut trains = lens.map(cut);
     let train = trains.find(|packets| packets.iter().all(|packet| is_whole(packet)));
@@ -40,6 +46,7 @@ fn is_whole(packet: &[u8]) -> bool {
     match body {
         Body::Data(data) if data.fragment > 1 || data.compression != 0 => true,
         Body::Data(data) => data.payload.starts_with(&MAGIC.to_le_bytes()),
+        Body::Pong(pong) if pong.number != 0 => packet.len() == PING_LEN + size_of::<u32>(),
         Body::Ping(_) | Body::Pong(_) => packet.len() == PING_LEN,
         _ => false,
     }
@@ -75,6 +82,7 @@ mod tests {
         let data = |seq, fragment, payload| {
             Body::Data(Data {
                 seq,
+                epoch: 0x0102,
                 compression: 0,
                 broadcast: true,
                 fragments: 1 + fragment,
@@ -88,6 +96,7 @@ mod tests {
             time: [7; 16],
             seq: 9,
             timed: true,
+            number: 0,
         };
         let long = [&message[..], &[1, 0, 0, 1, 0, 0, 1, 0]].concat();
         let bodies = [

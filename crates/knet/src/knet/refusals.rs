@@ -1,0 +1,54 @@
+//! Checks the network's reports of a closed port, which anybody can forge.
+//!
+//! A report counts only if it quotes a datagram of this node, which a stranger off the path can't. Even then it only starts a check: the
+//! node is pinged on all paths, and any answer overrules the report.
+
+use core::net::IpAddr;
+
+use ringwright_totem::Instant;
+
+use super::Knet;
+use crate::link::Link;
+use crate::{Cause, Output};
+
+impl Knet {
+    pub(super) fn refused(&mut self, now: Instant, number: u8, to: IpAddr, quoted: &[u8]) {
+        if !self.outbox.slots.may_have_sealed(quoted) {
+            return;
+        }
+        let seq = self.seq();
+        for index in 0..self.hosts.len() {
+            let host = &mut self.hosts[index];
+            let link = host.link(number).filter(|link| link.address.ip() == to);
+            if !link.is_some_and(|link| link.refuse(now)) {
+                continue;
+            }
+            // A process that is gone has closed its other ports too.
+            let needs_ping = |link: &&mut Link| {
+                link.pongs() > 0 && (link.number == number || link.refused_at().is_none())
+            };
+            for link in host.links.iter_mut().filter(needs_ping) {
+                self.outbox.ping(now, link, seq, true);
+            }
+            self.ask_through_relay(now, index);
+            self.wake = self.wake.min(now);
+        }
+    }
+
+    /// Believes the reports about the host at `index` whose check ends by `until`.
+    pub(super) fn end_checks(&mut self, now: Instant, index: usize, until: Instant) {
+        for place in 0..self.hosts[index].links.len() {
+            let link = &mut self.hosts[index].links[place];
+            let Some(since) = link.end_check(until) else {
+                continue;
+            };
+            let number = link.number;
+            self.take_down(now, index, number, Cause::Refused);
+            let host = &self.hosts[index];
+            // If the node answers through a relay, a packet filter refuses in its name.
+            if !host.is_direct() && host.relay_answered.is_none_or(|at| at < since) {
+                self.outbox.outputs.push_back(Output::Gone(host.id));
+            }
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Estimates how long an answer may take, from the recent ones.
+
+use core::time::Duration;
+
+/// A smoothed round trip and its deviation, weighted as in RFC 6298. The mean that tools show covers half an hour, so it misses a queue
+/// or a busy machine.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct RoundTrip {
+    smoothed: Duration,
+    deviation: Duration,
+}
+
+impl RoundTrip {
+    /// Starts from one measurement.
+    pub(crate) fn new(first: Duration) -> Self {
+        Self {
+            smoothed: first,
+            deviation: first / 8,
+        }
+    }
+
+    pub(crate) fn add(&mut self, time: Duration) {
+        self.deviation = (self.deviation * 3 + self.smoothed.abs_diff(time)) / 4;
+        self.smoothed = (self.smoothed * 7 + time) / 8;
+    }
+
+    /// Returns the time after which an answer is late. It includes the lateness of both processes.
+    pub(crate) fn limit(&self) -> Duration {
+        self.smoothed + (self.deviation * 4).max(self.smoothed / 4)
+    }
+}
