@@ -269,21 +269,23 @@ fn with_resources(node: ringwright_node::Config, expiry: Expiry) -> ringwright_n
     let settings = manager::Settings::default()
         .with_unix_at_zero(since_1970.map_or(0, |time| time.as_secs()))
         .with_exact_leases(expiry == Expiry::Exact)
-        .with_secret(secret())
+        .with_secret(if expiry == Expiry::Exact {
+            secret()
+        } else {
+            [0; 2]
+        })
         .with_jobs(jobs());
     node.with_resources(Some(settings))
 }
 
-/// Returns this node's random part of the secret by which members make each other release addresses.
-fn secret() -> manager::ClusterSecret {
+/// Returns the secret of the tickets with which other members revoke this node's leases.
+fn secret() -> [u64; 2] {
     let mut bytes = [0; 16];
     let read =
         std::fs::File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut bytes));
     if let Err(error) = read {
-        warn!(
-            "cannot read random numbers: {error}; this node contributes nothing to the secret by which members make each other release addresses"
-        );
-        return manager::ClusterSecret::default();
+        warn!("cannot read random numbers: {error}; other nodes cannot revoke this node's leases");
+        return [0; 2];
     }
     let halves = bytes.as_chunks::<8>().0;
     [halves[0], halves[1]].map(u64::from_le_bytes)

@@ -7,18 +7,20 @@ use std::process::Command;
 
 use ringwright::SendThread;
 use ringwright_config::Scheduling;
+use ringwright_linux::lease_threads;
 use tracing::{debug, warn};
 
 /// The kernel's lowest real-time priority: ahead of all ordinary processes, behind other real-time ones.
 const REAL_TIME_PRIORITY: &str = "1";
 
-/// Sets the scheduling of the threads that run the ring. Resource agents and other children keep ordinary scheduling.
+/// Sets the scheduling of the threads that run the ring and renew leases. Resource agents and other children keep ordinary scheduling.
 pub(super) fn apply(scheduling: Scheduling) {
     let threads = [
         Some(std::process::id()),
         SendThread::get().and_then(SendThread::id),
     ];
-    let ids: Vec<_> = threads.iter().flatten().map(u32::to_string).collect();
+    let threads = threads.into_iter().flatten().chain(lease_threads());
+    let ids: Vec<_> = threads.map(|id| id.to_string()).collect();
     let ids: Vec<_> = ids.iter().map(String::as_str).collect();
     match scheduling {
         Scheduling::RealTime => {

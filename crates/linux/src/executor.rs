@@ -1,23 +1,22 @@
 //! Runs all resources of this host behind one [`Executor`].
 
 use std::collections::BTreeMap;
-use std::io;
-use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ringwright::Executor;
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,
     Outcome, Renewal,
 };
 use ringwright_node::{NodeEntry, NodeId};
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
-use crate::address::{self, AddressExecutor, Expiry, Secret};
+use crate::address::{self, AddressExecutor, Expiry, Words};
 use crate::agent::{self, FenceAgents, MetaData, MetaDataError, Paths};
+use crate::worker::LEASES;
 
 /// The implementation of floating addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +38,7 @@ impl Default for Addresses {
 pub struct LinuxExecutor {
     paths: Paths,
     addresses: Addresses,
-    cluster: Arc<Mutex<Cluster>>,
+    cluster: Mutex<Cluster>,
     leases: AddressExecutor,
     fencers: FenceAgents,
 }
@@ -48,20 +47,8 @@ pub struct LinuxExecutor {
 #[derive(Debug, Default)]
 struct Cluster {
     hosts: BTreeMap<NodeId, IpAddr>,
-    /// Hosts that were removed from the nodelist. They may no longer revoke leases, but theirs can still be revoked.
+    /// Hosts that were removed from the nodelist. Their leases can still be revoked.
     removed: BTreeMap<NodeId, IpAddr>,
-    /// The secret with which the hosts revoke each other's leases.
-    secret: Option<Secret>,
-}
-
-impl Cluster {
-    fn nodes(&self) -> Vec<Ipv4Addr> {
-        let hosts = self.hosts.values().filter_map(|ip| match ip {
-            IpAddr::V4(ip) => Some(*ip),
-            IpAddr::V6(_) => None,
-        });
-        hosts.collect()
-    }
 }
 
 /// The reason why an agent's description is not available.
@@ -95,7 +82,7 @@ impl LinuxExecutor {
         Self {
             paths,
             addresses,
-            cluster: Arc::default(),
+            cluster: Mutex::default(),
             leases,
             fencers: FenceAgents::default(),
         }
@@ -148,22 +135,6 @@ impl LinuxExecutor {
         self.cluster.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Updates the packet filter with the current hosts and the current secret.
-    async fn update_filter(&self) {
-        if self.addresses != Addresses::BuiltIn(Expiry::Exact) {
-            return;
-        }
-        let cluster = Arc::clone(&self.cluster);
-        let updated = spawn_blocking(move || {
-            // Held until the update is done, so that the later of two changes wins.
-            let cluster = cluster.lock().unwrap_or_else(PoisonError::into_inner);
-            address::allow_revocation(cluster.secret, cluster.nodes())
-        });
-        if let Err(error) = updated.await.map_err(io::Error::other).flatten() {
-            warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
-        }
-    }
-
     /// Returns the node whose own address this action would use as a floating address.
     fn owner(&self, action: &Action) -> Option<NodeId> {
         let ip: IpAddr = action.parameters.get("ip")?.parse().ok()?;
@@ -206,32 +177,37 @@ impl Executor for LinuxExecutor {
         let hosts = nodes.iter();
         let hosts = hosts.filter_map(|node| Some((node.id, *node.links.first()?)));
         let hosts = hosts.collect();
-        {
-            let mut cluster = self.cluster();
-            let before = std::mem::replace(&mut cluster.hosts, hosts);
-            cluster.removed.extend(before);
+        let mut cluster = self.cluster();
+        let before = std::mem::replace(&mut cluster.hosts, hosts);
+        cluster.removed.extend(before);
+    }
+
+    async fn set_members(&self, members: &[NodeId]) {
+        self.leases.set_members(members);
+    }
+
+    async fn set_ticket(&self, ticket: Option<Ticket>) {
+        if self.addresses != Addresses::BuiltIn(Expiry::Exact) {
+            return;
         }
-        self.update_filter().await;
+        let allow = move || address::allow_revocation(ticket.map(Words::new));
+        if let Err(error) = LEASES.run(allow).await {
+            warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
+        }
     }
 
-    async fn set_secret(&self, word: ClusterSecret) {
-        self.cluster().secret = Secret::new(word);
-        self.update_filter().await;
-    }
-
-    async fn revoke(&self, node: NodeId) -> bool {
-        let (host, nodes, secret) = {
+    async fn revoke(&self, node: NodeId, ticket: Ticket) -> bool {
+        let host = {
             let cluster = self.cluster();
             let removed = cluster.removed.get(&node);
-            let host = cluster.hosts.get(&node).or(removed).copied();
-            (host, cluster.nodes(), cluster.secret)
+            cluster.hosts.get(&node).or(removed).copied()
         };
-        let (Some(IpAddr::V4(host)), Some(secret)) = (host, secret) else {
+        let Some(IpAddr::V4(host)) = host else {
             return false;
         };
-        match address::revoke(host, nodes, secret).await {
+        match address::revoke(host, Words::new(ticket)).await {
             Ok(mac) => {
-                self.leases.revoked_hosts.add(mac);
+                self.leases.on_revoked(node, mac);
                 true
             }
             Err(error) => {

@@ -3,28 +3,30 @@
 use std::io;
 use std::net::IpAddr;
 
-use futures_util::{StreamExt, TryStreamExt};
-use rtnetlink::packet_route::AddressFamily;
+use futures_util::StreamExt;
 use rtnetlink::packet_route::address::{AddressAttribute, AddressFlags, AddressMessage};
 use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
-use rtnetlink::{Handle, MulticastGroup, new_multicast_connection};
+use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
+use rtnetlink::{MulticastGroup, new_multicast_connection};
 use tokio::sync::watch as channel;
 use tracing::{info, warn};
 
 use crate::interfaces::{Address, Carrier, Interfaces, Link};
+use crate::netlink::Netlink;
+use crate::worker::ADDRESSES;
 
 /// Keeps a table of this network namespace's interfaces and addresses up to date, on tokio's current runtime, until all receivers
 /// are dropped.
 ///
 /// Every change rereads the whole table. Lost messages therefore don't matter, and a mix of old and new entries never lasts long.
 pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
-    let (connection, handle, mut changes) = new_multicast_connection(&[
+    let (connection, _, mut changes) = new_multicast_connection(&[
         MulticastGroup::Link,
         MulticastGroup::Ipv4Ifaddr,
         MulticastGroup::Ipv6Ifaddr,
     ])?;
     let connection = tokio::spawn(connection);
-    let table = read(&handle).await?;
+    let table = read().await?;
     let (tables, receiver) = channel::channel(table);
     tokio::spawn(async move {
         loop {
@@ -35,7 +37,7 @@ pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
             }
             // Read the table once for all changes received so far.
             while changes.try_recv().is_ok() {}
-            match read(&handle).await {
+            match read().await {
                 Ok(table) => {
                     tables.send_if_modified(|known| {
                         let differs = *known != table;
@@ -83,17 +85,36 @@ pub fn watch(ip: IpAddr, mut tables: channel::Receiver<Interfaces>) -> channel::
     receiver
 }
 
-async fn read(handle: &Handle) -> io::Result<Interfaces> {
-    let links = handle
-        .link()
-        .get()
-        .execute()
-        .map_ok(|message| link(&message));
-    let links = links.try_collect().await.map_err(io::Error::other)?;
-    let addresses = handle.address().get().execute();
-    let addresses = addresses.try_filter_map(async |message| Ok(address(&message)));
-    let addresses = addresses.try_collect().await.map_err(io::Error::other)?;
-    Ok(Interfaces { links, addresses })
+/// Reads the table on another thread: the kernel makes a reader wait for any process that changes the network.
+async fn read() -> io::Result<Interfaces> {
+    ADDRESSES.run(interfaces).await
+}
+
+/// Reads the current interfaces and addresses.
+pub(crate) fn interfaces() -> io::Result<Interfaces> {
+    let netlink = Netlink::open()?;
+    let links = RouteNetlinkMessage::GetLink(LinkMessage::default());
+    let links = netlink.dump(links, |entry| match entry {
+        RouteNetlinkMessage::NewLink(message) => Some(link(&message)),
+        _ => None,
+    })?;
+    Ok(Interfaces {
+        links: links.into_iter().collect(),
+        addresses: addresses(&netlink)?,
+    })
+}
+
+/// Reads all current addresses, in the kernel's order.
+pub(crate) fn all_addresses() -> io::Result<Vec<Address>> {
+    addresses(&Netlink::open()?)
+}
+
+fn addresses(netlink: &Netlink) -> io::Result<Vec<Address>> {
+    let all = RouteNetlinkMessage::GetAddress(AddressMessage::default());
+    netlink.dump(all, |entry| match entry {
+        RouteNetlinkMessage::NewAddress(message) => address(&message),
+        _ => None,
+    })
 }
 
 pub(crate) fn link(message: &LinkMessage) -> (u32, Link) {

@@ -9,6 +9,7 @@
 
 pub mod address;
 pub mod agent;
+mod bpf;
 mod executor;
 mod follow;
 mod hostname;
@@ -16,12 +17,14 @@ mod interfaces;
 mod netlink;
 mod nftables;
 mod privileges;
+mod worker;
 
 pub use executor::{Addresses, DescribeError, LinuxExecutor};
 pub use follow::{follow, watch};
 pub use hostname::hostname;
 pub use interfaces::{Address, AddressState, Carrier, Interfaces, Link};
 pub use privileges::Privileges;
+pub use worker::lease_threads;
 
 /// Runs the examples of the README as tests.
 #[cfg(doctest)]

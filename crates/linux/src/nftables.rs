@@ -58,6 +58,7 @@ impl Hook {
 pub(crate) enum MessageType {
     /// Changes nothing if the table exists; the same goes for chains and sets.
     AddTable = 0,
+    DeleteTable = 2,
     AddChain = 3,
     AddRule = 6,
     /// Deletes all rules of a chain if no rule is given.
@@ -77,11 +78,15 @@ pub(crate) enum Header {
     Transport = 2,
 }
 
-/// The address type of a set's elements.
+/// The type of a set's elements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Key {
     Ipv4,
     Ipv6,
+    /// What [`Expression::Mark`] loads.
+    Mark,
+    /// What [`Expression::Protocols`] loads.
+    Protocols,
 }
 
 /// A step of a rule; the rule only continues if it matches.
@@ -97,7 +102,11 @@ pub(crate) enum Expression<'a> {
         offset: u32,
         len: u32,
     },
-    /// Loads these bytes.
+    /// Loads the Ethernet type twice, each padded to four bytes.
+    Protocols,
+    /// Loads these bytes as the packet's mark with all bits replaced: `nft` has no words for a constant key.
+    Mark(&'a [u8; 4]),
+    /// Loads these bytes, to be written.
     Constant(&'a [u8]),
     /// Matches if the loaded value equals this.
     Is(&'a [u8]),
@@ -117,13 +126,29 @@ pub(crate) enum Expression<'a> {
     Drop,
 }
 
+/// The register that expressions load and test, and its second four bytes.
+const REGISTER: u32 = 1;
+const REGISTER_PART_2: u32 = 9;
+
+/// Facts about a packet (`NFT_META_*`).
+#[derive(Clone, Copy)]
+enum Meta {
+    Protocol = 1,
+    Mark = 3,
+    Version = 15,
+    PacketType = 19,
+}
+
+impl Meta {
+    fn load(self, register: u32) -> Attribute {
+        let data = [(1, register), (2, self as u32)].map(|(n, v)| Attribute::number(n, v));
+        Attribute::expression("meta", &data)
+    }
+}
+
 impl Expression<'_> {
-    fn attribute(self) -> Attribute {
-        const REGISTER: u32 = 1;
-        /// `NFT_META_NFPROTO`.
-        const VERSION: u32 = 15;
-        /// `NFT_META_PKTTYPE`.
-        const PACKET_TYPE: u32 = 19;
+    /// Returns the kernel's expressions for this one.
+    fn attributes(self) -> Vec<Attribute> {
         /// `NFT_DYNSET_OP_UPDATE`: also restarts the timeout of an existing element.
         const UPDATE: u32 = 1;
         let number = Attribute::number;
@@ -137,19 +162,27 @@ impl Expression<'_> {
             ]
         };
         let (name, data) = match self {
-            Self::Version => ("meta", vec![number(1, REGISTER), number(2, VERSION)]),
-            Self::PacketType => ("meta", vec![number(1, REGISTER), number(2, PACKET_TYPE)]),
+            Self::Version => return vec![Meta::Version.load(REGISTER)],
+            Self::PacketType => return vec![Meta::PacketType.load(REGISTER)],
+            Self::Protocols => {
+                return [REGISTER, REGISTER_PART_2]
+                    .map(|to| Meta::Protocol.load(to))
+                    .into();
+            }
+            Self::Mark(bytes) => {
+                return vec![Meta::Mark.load(REGISTER), Attribute::replace(*bytes)];
+            }
             Self::Take { of, offset, len } => {
                 let mut data = payload(of, offset, len);
                 data.push(number(1, REGISTER));
                 ("payload", data)
             }
-            Self::Constant(bytes) => {
-                let value = Attribute::nested(2, &[Attribute::new(1, bytes)]);
-                ("immediate", vec![number(1, REGISTER), value])
-            }
+            Self::Constant(bytes) => (
+                "immediate",
+                vec![number(1, REGISTER), Attribute::value(2, bytes)],
+            ),
             Self::Is(bytes) => {
-                let value = Attribute::nested(3, &[Attribute::new(1, bytes)]);
+                let value = Attribute::value(3, bytes);
                 ("cmp", vec![number(1, REGISTER), number(2, 0), value])
             }
             Self::Put(set, time) => (
@@ -184,7 +217,7 @@ impl Expression<'_> {
                 )
             }
         };
-        Attribute::nested(1, &[Attribute::text(1, name), Attribute::nested(2, &data)])
+        vec![Attribute::expression(name, &data)]
     }
 }
 
@@ -218,18 +251,37 @@ impl Attribute {
         Self::new(number | NLA_F_NESTED, &joined(parts))
     }
 
+    fn value(number: u16, bytes: &[u8]) -> Self {
+        Self::nested(number, &[Self::new(1, bytes)])
+    }
+
+    fn expression(name: &str, data: &[Self]) -> Self {
+        Self::nested(1, &[Self::text(1, name), Self::nested(2, data)])
+    }
+
+    /// An expression that replaces all bits of the loaded value.
+    fn replace(bytes: [u8; 4]) -> Self {
+        let [from, to, len] =
+            [(1, REGISTER), (2, REGISTER), (3, 4)].map(|(n, v)| Self::number(n, v));
+        let (mask, xor) = (Self::value(4, &[0; 4]), Self::value(5, &bytes));
+        Self::expression("bitwise", &[from, to, len, mask, xor])
+    }
+
     pub(crate) fn table(name: &str) -> Vec<Self> {
         vec![Self::text(1, name)]
     }
 
-    /// A set of addresses with individual timeouts, to which rules can add elements.
+    /// A set with individual timeouts. Rules can add elements to a set of marks.
     pub(crate) fn set(table: &str, name: &str, key: Key) -> Vec<Self> {
         // The type as which `nft` shows them, and their length.
         let (kind, len) = match key {
             Key::Ipv4 => (7, 4),
             Key::Ipv6 => (8, 16),
+            Key::Mark => (19, 4),
+            Key::Protocols => (10 * 64 + 10, 8),
         };
-        let flags = NFT_SET_TIMEOUT | NFT_SET_EVAL;
+        let is_dynamic = key == Key::Mark;
+        let flags = NFT_SET_TIMEOUT | if is_dynamic { NFT_SET_EVAL } else { 0 };
         let [flags, kind, len] = [(3, flags), (4, kind), (5, len)].map(|(n, v)| Self::number(n, v));
         vec![
             Self::text(1, table),
@@ -255,7 +307,7 @@ impl Attribute {
     }
 
     pub(crate) fn rule(table: &str, hook: Hook, expressions: &[Expression<'_>]) -> Vec<Self> {
-        let expressions: Vec<_> = expressions.iter().map(|e| e.attribute()).collect();
+        let expressions: Vec<_> = expressions.iter().flat_map(|e| e.attributes()).collect();
         let mut rule = Self::rules(table, hook);
         rule.push(Self::nested(4, &expressions));
         rule
@@ -268,7 +320,7 @@ impl Attribute {
 
     /// An element of a set, which expires after `time`.
     pub(crate) fn element(table: &str, set: &str, key: &[u8], time: Option<Duration>) -> Vec<Self> {
-        let mut element = vec![Self::nested(1, &[Self::new(1, key)])];
+        let mut element = vec![Self::value(1, key)];
         element.extend(time.map(|time| Self::time(4, time)));
         let mut attributes = Self::elements(table, set);
         attributes.push(Self::nested(3, &[Self::nested(1, &element)]));
@@ -299,7 +351,7 @@ impl Batch {
     pub(crate) fn add(&mut self, family: Family, request: MessageType, attributes: &[Attribute]) {
         let flags = match request {
             MessageType::AddRule => NLM_F_CREATE | NLM_F_APPEND,
-            MessageType::DeleteRule | MessageType::DeleteElement => 0,
+            MessageType::DeleteTable | MessageType::DeleteRule | MessageType::DeleteElement => 0,
             _ => NLM_F_CREATE,
         };
         let kind = SUBSYSTEM << 8 | request as u16;
@@ -371,14 +423,9 @@ pub(crate) fn remaining_time(
 ) -> io::Result<Option<Duration>> {
     /// The path to the value: list of elements, element, time.
     const PATH: [u16; 3] = [3, 1, 5];
-    let mut request = Batch(Vec::new());
-    request.message(SUBSYSTEM << 8 | GET_ELEMENT, 0, family as u8, 0, element);
-    let answer = request.ask()?.unwrap_or_default();
-    match refusal(&answer) {
-        Some(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Some(error) => return Err(error),
-        None => {}
-    }
+    let Some(answer) = get(family, element)? else {
+        return Ok(None);
+    };
     let body = answer.get(HEADER_LEN + 4..).unwrap_or_default();
     let time = PATH
         .iter()
@@ -387,6 +434,22 @@ pub(crate) fn remaining_time(
     let time =
         time.ok_or_else(|| io::Error::other("nf_tables returned an element without a timeout"))?;
     Ok(Some(Duration::from_millis(time)))
+}
+
+/// Returns true if a set has an element, as built by [`Attribute::element`].
+pub(crate) fn exists(family: Family, element: &[Attribute]) -> io::Result<bool> {
+    Ok(get(family, element)?.is_some())
+}
+
+fn get(family: Family, element: &[Attribute]) -> io::Result<Option<Vec<u8>>> {
+    let mut request = Batch(Vec::new());
+    request.message(SUBSYSTEM << 8 | GET_ELEMENT, 0, family as u8, 0, element);
+    let answer = request.ask()?.unwrap_or_default();
+    match refusal(&answer) {
+        Some(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Some(error) => Err(error),
+        None => Ok(Some(answer)),
+    }
 }
 
 /// Returns the value of the attribute `number`.

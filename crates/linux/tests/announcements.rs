@@ -136,7 +136,7 @@ async fn revoked_addresses_are_not_announced() {
     for expected in ["probe", "probe", "request", "reply"] {
         assert_eq!(next_frame(&socket, arp).await, expected);
     }
-    let revoke = "add element inet ringwright revoked { 0.0.0.0 timeout 1d }";
+    let revoke = "add element inet ringwright revoked { 0 timeout 1d }";
     let revoked = Command::new("nft").args(revoke.split(' ')).status();
     if !revoked.is_ok_and(|status| status.success()) {
         println!("skipped: nft is not installed");

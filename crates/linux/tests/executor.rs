@@ -16,7 +16,7 @@ use ringwright_linux::address::Expiry;
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{ExitCode, Lease, Operation};
 use socket2::{Domain, Socket, Type};
 use support::{Host, action, entry, inside, ip};
@@ -25,14 +25,17 @@ use tokio::time::{Instant, interval};
 /// Set in the copy of this program that runs on the other host.
 const ANNOUNCER: &str = "RINGWRIGHT_ANNOUNCER";
 
-const WORD: ClusterSecret = [3, 4];
+const TICKET: Ticket = Ticket {
+    secret: [3, 4],
+    serial: 1,
+};
 
 async fn member() -> LinuxExecutor {
     let hosts = [(1, [10, 0, 0, 1]), (2, [10, 0, 0, 2]), (3, [10, 0, 0, 3])];
     let hosts: BTreeMap<_, _> = hosts.map(|(id, ip)| (NodeId(id), ip.into())).into();
     let addresses = Addresses::BuiltIn(Expiry::Exact);
     let executor = LinuxExecutor::new(Paths::default(), addresses).with_hosts(hosts);
-    executor.set_secret(WORD).await;
+    executor.set_ticket(Some(TICKET)).await;
     executor
 }
 
@@ -115,7 +118,7 @@ async fn revoked_hosts_are_not_rivals() {
             .starts_with("10.0.0.56 is in use on eth0's network by "),
         "{refused}"
     );
-    assert!(executor.revoke(NodeId(2)).await);
+    assert!(executor.revoke(NodeId(2), TICKET).await);
     assert_eq!(start().await.to_string(), "ok");
     announcer.kill().unwrap();
     announcer.wait().unwrap();

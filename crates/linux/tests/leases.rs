@@ -145,12 +145,8 @@ async fn renewals_keep_an_address() {
     }
     assert!(entry("eth0", "10.0.0.56").is_some());
     ip("address delete 10.0.0.56/24 dev eth0");
-    assert_eq!(
-        lease.renew(deadline()).await,
-        Renewal::Lost,
-        "removed by another program"
-    );
-    assert!(entry("eth0", "10.0.0.56").is_none());
+    assert_eq!(lease.renew(deadline()).await, Renewal::Renewed);
+    assert!(entry("eth0", "10.0.0.56").is_some(), "it is put back");
 }
 
 #[tokio::test]

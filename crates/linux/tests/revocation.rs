@@ -2,8 +2,8 @@
 
 mod support;
 
-use std::io::{BufRead, BufReader, Write};
-use std::net::{SocketAddr, UdpSocket};
+use std::io::{BufRead, BufReader};
+use std::net::UdpSocket;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -12,21 +12,25 @@ use ringwright_linux::address::{AddressError, AddressLease, AddressSpec, Expiry}
 use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{Lease, Renewal};
-use socket2::{Domain, Protocol, Socket, Type};
 use support::{Host, Lan, TIME_LIMIT, entry, inside};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 /// Set in the copies of this program that run on other hosts: the address that they take.
 const NEXT_HOLDER: &str = "RINGWRIGHT_NEXT_HOLDER";
+/// The serial of the ticket that a stranger has recorded.
+const STRANGER: &str = "RINGWRIGHT_STRANGER";
 const BYSTANDER: &str = "RINGWRIGHT_BYSTANDER";
 
 /// Longer than the test takes, so that no lease expires on its own.
 const LEASE: Duration = Duration::from_mins(5);
 
-/// The secret that the members have agreed on.
-const WORD: ClusterSecret = [0x1122_3344_5566_7788, 0x99aa_bbcc_ddee_ff00];
+/// Returns a ticket of the process on a host.
+const fn ticket(host: u64, serial: u64) -> Ticket {
+    let secret = [0x1122_3344_5566_7788, host];
+    Ticket { secret, serial }
+}
 
 fn lease(address: &str, since: Instant) -> AddressLease {
     let lease = Lease {
@@ -43,11 +47,11 @@ fn deadline() -> Instant {
 }
 
 /// Creates the executor of a member of a three-node cluster.
-async fn member(word: ClusterSecret) -> LinuxExecutor {
+async fn member(ticket: Ticket) -> LinuxExecutor {
     let hosts = (1..4).map(|id| (NodeId(id), [10, 0, 0, u8::try_from(id).unwrap()].into()));
     let addresses = Addresses::BuiltIn(Expiry::Exact);
     let executor = LinuxExecutor::new(Paths::default(), addresses).with_hosts(hosts.collect());
-    executor.set_secret(word).await;
+    executor.set_ticket(Some(ticket)).await;
     executor
 }
 
@@ -78,10 +82,10 @@ async fn the_next_holder() {
     let Ok(address) = std::env::var(NEXT_HOLDER) else {
         return;
     };
-    let executor = member(WORD).await;
-    assert!(executor.revoke(NodeId(1)).await);
+    let executor = member(ticket(2, 1)).await;
+    assert!(executor.revoke(NodeId(1), ticket(1, 1)).await);
     assert!(
-        !executor.revoke(NodeId(9)).await,
+        !executor.revoke(NodeId(9), ticket(9, 1)).await,
         "node 9 has no known address"
     );
     // It probes for other owners first, and finds none.
@@ -95,7 +99,7 @@ async fn bystander_process() {
     let Ok(address) = std::env::var(BYSTANDER) else {
         return;
     };
-    member(WORD).await;
+    member(ticket(3, 1)).await;
     let held = lease(&address, Instant::now());
     held.acquire(deadline()).await.unwrap();
     println!("held");
@@ -124,7 +128,7 @@ async fn revocation_silences_older_leases_only() {
         return;
     }
     let host = Host::beyond_eth0();
-    let _member = member(WORD).await;
+    let _member = member(ticket(1, 1)).await;
     let later = || Instant::now() + LEASE * 2;
     let before = Instant::now();
     let (held, other) = (lease("10.0.0.56", before), lease("10.0.0.57", before));
@@ -161,10 +165,35 @@ async fn revocation_silences_older_leases_only() {
     assert!(matches!(late, Err(AddressError::TooLate)), "{late:?}");
 }
 
+/// Not a test itself: sends the requests of node 1's ticket to nodes 1 and 3, which answer them without a proof.
+#[tokio::test]
+async fn stranger_process() {
+    let Ok(serial) = std::env::var(STRANGER) else {
+        return;
+    };
+    let executor = member(ticket(2, 1)).await;
+    let recorded = ticket(1, serial.parse().unwrap());
+    let repeat = |node| {
+        timeout(
+            Duration::from_millis(100),
+            executor.revoke(NodeId(node), recorded),
+        )
+    };
+    let (one, three) = tokio::join!(repeat(1), repeat(3));
+    assert!(one.is_err() && three.is_err(), "{one:?} {three:?}");
+}
+
+fn nft(arguments: &str) -> Vec<u8> {
+    let output = Command::new("nft").args(arguments.split(' ')).output();
+    let output = output.unwrap();
+    assert!(output.status.success(), "nft {arguments}: {output:?}");
+    output.stdout
+}
+
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
-async fn revocation_affects_one_host() {
-    if !inside("revocation_affects_one_host") || !is_exact() {
+async fn a_ticket_is_good_for_one_use_at_one_host() {
+    if !inside("a_ticket_is_good_for_one_use_at_one_host") || !is_exact() {
         return;
     }
     let lan = Lan::new();
@@ -172,59 +201,40 @@ async fn revocation_affects_one_host() {
     lan.plug(None, "eth0", "10.0.0.1/24");
     lan.plug(Some(&two), "eth0", "10.0.0.2/24");
     lan.plug(Some(&three), "eth0", "10.0.0.3/24");
-    let _member = member(WORD).await;
-    let held = lease("10.0.0.56", Instant::now());
-    held.acquire(deadline()).await.unwrap();
     let mut bystander = bystander(&three, "10.0.0.57");
-    assert!(
-        again(&two, "the_next_holder", NEXT_HOLDER, "10.0.0.56")
-            .status()
-            .unwrap()
-            .success()
-    );
-    assert!(!can_send("10.0.0.56"));
-    bystander
-        .stdin
-        .take()
-        .unwrap()
-        .write_all(b"go on\n")
-        .unwrap();
-    assert!(bystander.wait().unwrap().success());
-}
-
-/// Sends an echo request from a socket that needs no privileges where `ping_group_range` allows it. Returns once it is answered.
-fn ping(word: ClusterSecret) {
-    std::fs::write("/proc/sys/net/ipv4/ping_group_range", "0 100").unwrap();
-    let socket = Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::ICMPV4)).unwrap();
-    socket.set_ttl_v4(255).unwrap();
-    let own: SocketAddr = "10.0.0.1:0".parse().unwrap();
-    let socket: UdpSocket = {
-        socket.bind(&own.into()).unwrap();
-        socket.into()
+    let run = |test, variable, value| {
+        let status = again(&two, test, variable, value).status();
+        assert!(status.unwrap().success(), "{test} {value}");
     };
-    let word = word.map(u64::to_le_bytes).concat();
-    let request = [&[8, 0, 0, 0, 0, 0, 0, 0][..], &word].concat();
-    socket.send_to(&request, own).unwrap();
-    let mut answer = [0; 64];
-    let length = socket.recv(&mut answer).unwrap();
-    assert_eq!(answer[8..length], word, "the answer echoes the request");
-}
-
-#[tokio::test]
-#[ignore = "needs root, for network namespaces"]
-async fn unprivileged_requests_revoke_nothing() {
-    if !inside("unprivileged_requests_revoke_nothing") || !is_exact() {
-        return;
-    }
-    let _host = Host::beyond_eth0();
-    support::ip("link set lo up");
-    let _member = member(WORD).await;
+    let repeat = |serial| {
+        run("stranger_process", STRANGER, serial);
+        assert!(can_send("10.0.0.58"), "ticket {serial}");
+    };
+    let executor = member(ticket(1, 1)).await;
     let held = lease("10.0.0.56", Instant::now());
     held.acquire(deadline()).await.unwrap();
-    ping(WORD);
-    assert!(can_send("10.0.0.56"));
-    member(ClusterSecret::default()).await;
-    let renewed = held.renew(Instant::now() + LEASE * 2).await;
-    assert_eq!(renewed, Renewal::Renewed, "new rules keep existing leases");
-    assert!(can_send("10.0.0.56"));
+    let saved = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&saved, nft("list ruleset")).unwrap();
+    let load = format!("-f {}", saved.path().display());
+
+    run("the_next_holder", NEXT_HOLDER, "10.0.0.56");
+    nft(&load);
+    assert!(!can_send("10.0.0.56"), "a listing undoes no revocation");
+    assert_eq!(held.renew(deadline() + LEASE).await, Renewal::Revoked);
+    let held = lease("10.0.0.58", Instant::now());
+    held.acquire(deadline()).await.unwrap();
+    repeat("1");
+
+    // A ticket that was replaced, one of a process before a restart, and one from a saved firewall.
+    executor.set_ticket(Some(ticket(1, 2))).await;
+    executor.set_ticket(Some(ticket(1, 3))).await;
+    repeat("2");
+    member(ticket(4, 3)).await;
+    repeat("3");
+    nft("flush ruleset");
+    nft(&load);
+    repeat("1");
+    assert_eq!(held.renew(deadline() + LEASE).await, Renewal::Renewed);
+    drop(bystander.stdin.take());
+    assert!(bystander.wait().unwrap().success());
 }

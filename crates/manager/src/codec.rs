@@ -61,6 +61,12 @@ impl Writer {
             write(self, value);
         }
     }
+
+    /// Fills the place of the secret that all members shared up to version 5 of the messages.
+    pub(super) fn unused(&mut self) {
+        self.u64(0);
+        self.u64(0);
+    }
 }
 
 /// Reads the output of [`Writer`]. Returns `None` if it ends early or is invalid.
@@ -138,6 +144,11 @@ impl<'a> Reader<'a> {
             return None;
         }
         (0..len).map(|_| read(self)).collect()
+    }
+
+    /// Skips what [`Writer::unused`] fills.
+    pub(super) fn unused(&mut self) -> Option<()> {
+        self.u64().and(self.u64()).map(|_| ())
     }
 }
 

@@ -7,8 +7,8 @@ use core::fmt;
 use core::time::Duration;
 
 use super::change::{Change, ChangeError};
-use super::shared::ClusterSecret;
 use super::stored_cib::{CibVersion, ConfigMark, StoredCib};
+use super::ticket::Ticket;
 use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal};
 use crate::{Instant, NodeId};
 
@@ -21,7 +21,7 @@ pub struct Settings {
     #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) exact_leases: bool,
     #[cfg_attr(feature = "snapshot", serde(default))]
-    pub(crate) secret: ClusterSecret,
+    pub(crate) secret: [u64; 2],
     #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) jobs: u32,
 }
@@ -49,9 +49,9 @@ impl Settings {
         self
     }
 
-    /// Sets a random secret. The members combine their secrets into [`Output::ClusterSecret`]. Default 0, which contributes nothing.
+    /// Sets the secret of this node's [`Ticket`]s, which must be random and new at each start. Default 0: its leases can't be revoked.
     #[must_use]
-    pub fn with_secret(mut self, secret: ClusterSecret) -> Self {
+    pub fn with_secret(mut self, secret: [u64; 2]) -> Self {
         self.secret = secret;
         self
     }
@@ -123,7 +123,7 @@ pub enum Output {
     Act(Action),
     /// The attempt is no longer needed. No answer is required.
     Cancel(AttemptId),
-    /// Extend a resource's lease, and answer.
+    /// Move the end of a resource's lease, to a later or an earlier time, and answer.
     Renew {
         /// The resource.
         resource: String,
@@ -137,12 +137,13 @@ pub enum Output {
         attempt: AttemptId,
         /// The node whose host this concerns.
         node: NodeId,
+        /// That node's ticket.
+        ticket: Ticket,
         /// When its leases will have expired.
         until: Instant,
     },
-    /// The secret that the members share. Hosts only obey an [`Output::Revoke`] with this secret. 0 means none; hosts then
-    /// can't be made to release anything.
-    ClusterSecret(ClusterSecret),
+    /// From now on this host obeys an [`Output::Revoke`] with this ticket only, or none.
+    Ticket(Option<Ticket>),
     /// Send a request to a fence agent, and answer.
     Fence {
         /// The attempt.

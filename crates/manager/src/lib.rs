@@ -62,6 +62,8 @@ mod shared;
 mod status;
 mod stored_cib;
 mod storing;
+mod ticket;
+mod tickets;
 mod transition;
 mod unfinished;
 mod unplugged;
@@ -93,9 +95,10 @@ pub use message::FEATURE;
 pub use nodelist::Nodelist;
 pub use options::{OptionError, check_meta, check_option, meta_names, option_names};
 pub use primitive::{agent_of, base_id};
-pub use shared::{ClusterSecret, SharedState};
+pub use shared::SharedState;
 pub use status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfenced};
 pub use stored_cib::{CibVersion, ConfigMark, Damaged, StoredCib};
+pub use ticket::Ticket;
 pub use unplugged::{UNPLUGGED, UNPLUGGED_BAN};
 pub use vouch::datagram_name;
 
@@ -174,11 +177,8 @@ pub struct Manager {
     vouching: Vouching,
     /// Time that corosync takes to declare a lost node failed. A node that is back by then isn't fenced.
     late: Duration,
-    /// This node's contribution to the cluster secret.
-    secret: ClusterSecret,
-    /// The secret last passed to the executor.
-    #[cfg_attr(feature = "snapshot", serde(rename = "told_word"))]
-    reported_secret: ClusterSecret,
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    tickets: tickets::Tickets,
     /// Addresses in the nodelist, with their nodes' names.
     hosts: BTreeMap<IpAddr, String>,
     /// Names of all nodes in the nodelist.
@@ -292,8 +292,7 @@ impl Manager {
             brief: None,
             vouching,
             late: fencing::late(timing),
-            secret: settings.secret,
-            reported_secret: ClusterSecret::default(),
+            tickets: tickets::Tickets::new(settings.secret),
             hosts: nodes.hosts,
             ring: RingId::default(),
             ring_since: now,
@@ -502,6 +501,7 @@ impl Manager {
                 .filter(|at| at.as_nanos() < u64::MAX),
             self.leases.poll_timeout(self.now, lease),
             self.vouch_timeout(),
+            self.ticket_timeout(),
             self.retries.poll_timeout(self.now),
             self.fence_timeout(),
             self.driver_timeout(),

@@ -13,7 +13,7 @@ use ringwright_totem::wire::service::cpg::Reason;
 
 use super::change::ChangeError;
 use super::codec::Reader;
-use super::io::{Event, Output};
+use super::io::Event;
 use super::message::{FEATURE, GROUP, Hello, InFlight, Message, PID, ViewId};
 use super::shared::SharedState;
 use super::status::{NodeStatus, Presence};
@@ -182,6 +182,9 @@ impl Manager {
             // Members give longer leases again if the new node runs corosync.
             view.brief.clear();
         }
+        if !joined.is_empty() {
+            self.tickets.on_joined(now);
+        }
         self.joined = joined;
         self.spare_returned();
     }
@@ -291,6 +294,7 @@ impl Manager {
         self.local.drop_waiting();
         self.clear_outbox();
         self.review_fencing();
+        self.void_tickets(&members);
         if !members.contains(&self.me) {
             self.view = None;
             return;
@@ -374,7 +378,6 @@ impl Manager {
                 .collect(),
             jobs: u32::try_from(self.local.jobs()).unwrap_or(u32::MAX),
             listed: self.listed.clone(),
-            secret: self.secret,
             brief: self.own_brief,
             is_brief: self.brief.is_some() && self.newcomers.is_empty(),
             promises: self.vouching.promises(self.now),
@@ -534,7 +537,6 @@ impl Manager {
         let late = core::mem::take(&mut view.late);
         self.view = Some(view);
         self.dirty = true;
-        self.agree_on_secret();
         if self.is_quorate() {
             self.last_quorate_ring = self.ring.seq;
             self.shared.base = self.shared.base.agreed(self.ring.seq);
@@ -628,22 +630,6 @@ impl Manager {
         let is_known = view.is_stored((base.term(), base.version().configured()));
         if is_known && view.is_quorate() && !view.brief.contains_key(&self.me) {
             self.brief = None;
-        }
-    }
-
-    /// The cluster secret is kept while any member knows it. The first one combines all members' secrets.
-    fn agree_on_secret(&mut self) {
-        let secrets = self.view.iter().flat_map(|view| view.hellos.values());
-        let combined = secrets.fold([0; 2], |[a, b], hello| {
-            [a ^ hello.secret[0], b ^ hello.secret[1]]
-        });
-        if self.shared.secret == [0; 2] {
-            self.shared.secret = combined;
-        }
-        if self.reported_secret != self.shared.secret {
-            self.reported_secret = self.shared.secret;
-            self.outputs
-                .push_back(Output::ClusterSecret(self.reported_secret));
         }
     }
 

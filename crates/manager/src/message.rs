@@ -10,13 +10,13 @@ use bytes::Bytes;
 use super::change::Change;
 use super::codec::{Reader, Writer};
 use super::report::{Report, decode_step, encode_step};
-use super::shared::ClusterSecret;
 use super::status::NodeStatus;
+use super::ticket::Ticket;
 use crate::resource::Operation;
 use crate::{NodeId, RingId};
 
 /// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 5;
+pub const FEATURE: u32 = 6;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -71,8 +71,6 @@ pub(super) struct Hello {
     pub(super) jobs: u32,
     /// Names of all nodes in its nodelist.
     pub(super) listed: BTreeMap<NodeId, String>,
-    /// The member's contribution to the cluster secret.
-    pub(super) secret: ClusterSecret,
     /// The member's brief lease, if it can give any, and whether it already gives only such leases by default.
     pub(super) brief: Option<Duration>,
     pub(super) is_brief: bool,
@@ -133,6 +131,8 @@ pub(super) enum Message {
     /// Plan now: running actions no longer delay it.
     #[cfg_attr(feature = "snapshot", serde(rename = "GoOn"))]
     Proceed,
+    /// The ticket that revokes the sender's leases from now on, if any.
+    Ticket(Option<Ticket>),
 }
 
 impl ViewId {
@@ -185,7 +185,7 @@ impl Hello {
             w.u32(node.0);
             w.text(name);
         }
-        self.secret.iter().for_each(|half| w.u64(*half));
+        w.unused();
         w.u64(self.brief.map_or(0, millis));
         w.bool(self.is_brief);
         w.len(self.promises.len());
@@ -226,15 +226,13 @@ impl Hello {
             } else {
                 BTreeMap::new()
             },
-            secret: if feature > 1 {
-                [r.u64()?, r.u64()?]
-            } else {
-                ClusterSecret::default()
-            },
             brief: None,
             is_brief: false,
             promises: Vec::new(),
         };
+        if feature > 1 {
+            r.unused()?;
+        }
         if feature > 2 {
             hello.brief = Some(Duration::from_millis(r.u64()?)).filter(|brief| !brief.is_zero());
             hello.is_brief = r.bool()?;
@@ -312,6 +310,10 @@ impl Message {
                 w.u32(target.0);
                 w.texts(off);
             }
+            Self::Ticket(ticket) => {
+                w.u8(12);
+                w.option(ticket.as_ref(), |w, ticket| ticket.encode(w));
+            }
         }
         w.finish()
     }
@@ -355,6 +357,7 @@ impl Message {
                 target: NodeId(r.u32()?),
                 off: r.list(Reader::text)?,
             },
+            12 => Self::Ticket(r.option(Ticket::decode)?),
             _ => return None,
         };
         // Anything appended by a newer version is ignored.
@@ -422,6 +425,11 @@ mod tests {
     use alloc::string::ToString;
     use alloc::vec;
 
+    const TICKET: Ticket = Ticket {
+        secret: [8, 9],
+        serial: 3,
+    };
+
     fn messages() -> Vec<Message> {
         let view = ViewId {
             ring: RingId::new(NodeId(1), 8),
@@ -446,7 +454,6 @@ mod tests {
                 ]),
                 jobs: 4,
                 listed: BTreeMap::from([(NodeId(1), "primary".to_string())]),
-                secret: [8, 9],
                 brief: Some(Duration::from_millis(460)),
                 is_brief: true,
                 promises: vec![(NodeId(2), Duration::from_millis(30))],
@@ -487,6 +494,7 @@ mod tests {
                 nobody: false,
             },
             Message::Tick { now: 9 },
+            Message::Ticket(Some(TICKET)),
             Message::FenceFailed {
                 target: NodeId(2),
                 why: "no route".into(),

@@ -44,15 +44,9 @@ pub struct SharedState {
     pub ran: BTreeSet<String>,
     /// Devices that have switched off one of a node's power supplies for the time being, with the member that asked them.
     pub supplies: BTreeMap<NodeId, (NodeId, Vec<String>)>,
-    /// The shared secret with which one host revokes another's leases; 0 if there is none.
-    #[cfg_attr(feature = "snapshot", serde(rename = "word"))]
-    pub secret: ClusterSecret,
     /// Nodes that couldn't be fenced since the last change. Cleared on every membership change.
     pub unfenced: BTreeMap<NodeId, Unfenced>,
 }
-
-/// See [`Output::ClusterSecret`](super::Output::ClusterSecret).
-pub type ClusterSecret = [u64; 2];
 
 impl SharedState {
     /// Digest for comparing states.
@@ -86,7 +80,7 @@ impl SharedState {
         w.u64(self.now);
         w.u32(self.transition);
         encode_map(&self.legacy, &mut w);
-        self.secret.iter().for_each(|half| w.u64(*half));
+        w.unused();
         self.fatal_stops.encode(&mut w);
         w.texts(&self.ran);
         w.len(self.supplies.len());
@@ -115,8 +109,7 @@ impl SharedState {
             now: r.u64()?,
             transition: r.u32()?,
             legacy: decode_map(r)?,
-            secret: [r.u64()?, r.u64()?],
-            fatal_stops: FatalStops::decode(r)?,
+            fatal_stops: r.unused().and_then(|()| FatalStops::decode(r))?,
             ran: r.list(Reader::text)?.into_iter().collect(),
             supplies: r
                 .list(|r| {

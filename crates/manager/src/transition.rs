@@ -89,6 +89,7 @@ impl Manager {
                 self.abandon(AbandonReason::Time);
             }
             Message::Proceed => self.on_proceed(),
+            Message::Ticket(ticket) => self.tickets.on_ticket(from, ticket),
             Message::Hello(_) | Message::Snapshot { .. } => {}
         }
     }
@@ -222,6 +223,7 @@ impl Manager {
         while self.advance() {}
         self.begin_local();
         self.renew();
+        self.replace_ticket();
         self.try_again();
     }
 
@@ -533,11 +535,15 @@ impl Manager {
     /// Asks the hosts of absent nodes to release their leases before they expire: those in `holders`, or all if it is empty.
     fn revoke(&mut self, holders: &BTreeSet<NodeId>, until: Instant) {
         for node in self.leases.not_yet_revoked(holders) {
+            let Some(ticket) = self.tickets.of(node) else {
+                continue;
+            };
             let attempt = self.local.next_attempt();
             self.leases.revoke(node, attempt);
             self.outputs.push_back(Output::Revoke {
                 attempt,
                 node,
+                ticket,
                 until,
             });
         }

@@ -108,6 +108,11 @@ impl Cluster<Step> {
         self
     }
 
+    /// Lets a stranger repeat to a machine every request to revoke leases that was ever sent. Returns how many it obeyed.
+    pub fn repeat_revocations(&mut self, to: u32) -> usize {
+        self.world.repeat_revocations(NodeId(to))
+    }
+
     /// Makes a machine release everything that it holds on leases, as another node's request does.
     pub fn revoke_leases(&mut self, of: u32) -> &mut Self {
         self.world.on_kernel(NodeId(of), Kernel::revoke);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ringwright_node::Instant;
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 
 /// A resource that a kernel holds.
@@ -26,8 +26,8 @@ pub(crate) struct Kernel {
     starting: BTreeMap<String, Instant>,
     /// When another node made this kernel release everything it held on leases.
     revoked: Option<Instant>,
-    /// The word that authorizes this.
-    pub(crate) word: ClusterSecret,
+    /// The ticket that authorizes this. It outlives the process.
+    pub(crate) ticket: Option<Ticket>,
 }
 
 /// The name under which a machine holds a promoted instance, of which there is at most one.
@@ -106,10 +106,10 @@ impl Kernel {
         Outcome::done(ExitCode::Ok)
     }
 
-    /// Extends a lease.
+    /// Moves the end of a lease.
     pub(crate) fn renew(&mut self, now: Instant, resource: &str, until: Instant) -> Renewal {
         if let Some(last) = self.starting.get_mut(resource).filter(|last| **last > now) {
-            *last = until.max(*last);
+            *last = until;
             return Renewal::Renewed;
         }
         if !self.holds(now, resource) || !self.started.contains_key(resource) {
@@ -134,6 +134,15 @@ impl Kernel {
     pub(crate) fn revoke(&mut self, now: Instant) {
         self.revoked = Some(now);
         self.held.retain(|_, held| held.until.is_none());
+    }
+
+    /// Handles a request to revoke the leases. Returns true if the answer has the ticket's proof.
+    pub(crate) fn on_request(&mut self, now: Instant, ticket: Ticket) -> bool {
+        let obeys = self.ticket == Some(ticket);
+        if obeys {
+            self.revoke(now);
+        }
+        obeys
     }
 
     /// Drops everything that it holds.

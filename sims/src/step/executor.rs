@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_node::manager::{ChangeError, CibVersion, StoredCib};
+use ringwright_node::manager::{ChangeError, CibVersion, StoredCib, Ticket};
 use ringwright_node::resource::{Action, ExitCode, Operation};
 
 use crate::host::Kernel;
@@ -35,6 +35,12 @@ impl Executor {
         self.actions
             .push(format!("{operation} {}", action.resource));
         self.kernel.begin(action);
+    }
+
+    /// The ticket that the machine's kernel obeys.
+    #[must_use]
+    pub fn ticket(&self) -> Option<Ticket> {
+        self.kernel.ticket
     }
 
     /// Records that the node's process ended.

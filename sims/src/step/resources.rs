@@ -1,9 +1,9 @@
 //! Carries out the requests of resource managers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, Input as Answer, Output, Settings, StoredCib};
+use ringwright_node::manager::{Change, Input as Answer, Output, Settings, StoredCib, Ticket};
 use ringwright_node::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::{Input, Instant, NodeId};
 
@@ -28,6 +28,9 @@ pub(super) struct Resources {
     pub(super) executors: BTreeMap<NodeId, Executor>,
     pub(super) environment: Environment,
     jobs: BTreeMap<(Instant, u64), Job>,
+    /// Tickets whose requests a stranger has recorded, and those whose proofs it has.
+    requests: BTreeSet<Ticket>,
+    proofs: BTreeSet<Ticket>,
     queued: u64,
     /// The number of requested changes.
     changes: u64,
@@ -50,7 +53,7 @@ pub(super) enum Work {
     SetAttribute,
     Renew(String, Instant),
     /// A node's request to a host to release its leases, repeated until this time.
-    Revoke(AttemptId, NodeId, Instant),
+    Revoke(AttemptId, NodeId, Ticket, Instant),
     Revoked(AttemptId),
     Store(StoredCib),
     Fence(AttemptId, Fencing),
@@ -127,13 +130,14 @@ impl Step {
             Output::Revoke {
                 attempt,
                 node,
+                ticket,
                 until,
             } => {
-                let revoke = Work::Revoke(attempt, node, clock.global(until));
+                let revoke = Work::Revoke(attempt, node, ticket, clock.global(until));
                 return self.schedule_job(self.now, id, revoke);
             }
-            Output::ClusterSecret(word) => {
-                executor.kernel.word = word;
+            Output::Ticket(ticket) => {
+                executor.kernel.ticket = ticket;
                 return;
             }
             Output::Changed { id, result } => {
@@ -202,7 +206,9 @@ impl Step {
                 };
                 self.input(id, Input::Resource(answer));
             }
-            Work::Revoke(attempt, node, until) => self.revoke(id, attempt, node, until),
+            Work::Revoke(attempt, node, ticket, until) => {
+                self.revoke(id, attempt, node, ticket, until);
+            }
             Work::Revoked(attempt) => {
                 self.input(id, Input::Resource(Answer::Revoked { attempt }));
             }
@@ -257,22 +263,46 @@ impl Step {
     }
 
     /// Makes a kernel release its leases, whatever the state of the node's process. The request and its confirmation may get lost.
-    fn revoke(&mut self, by: NodeId, attempt: AttemptId, node: NodeId, until: Instant) {
-        let executors = &self.resources.executors;
-        let is_known = executors[&by].kernel.word == executors[&node].kernel.word;
-        let arrival = self.network.arrival_time(self.now, by, node);
-        let arrival = arrival.filter(|_| is_known);
-        if arrival.is_some() {
-            self.on_kernel(node, Kernel::revoke);
+    /// A stranger records both, and answers with the proof whenever it has seen that before.
+    fn revoke(
+        &mut self,
+        by: NodeId,
+        attempt: AttemptId,
+        node: NodeId,
+        ticket: Ticket,
+        until: Instant,
+    ) {
+        self.resources.requests.insert(ticket);
+        if self.resources.proofs.contains(&ticket) {
+            return self.schedule_job(self.now, by, Work::Revoked(attempt));
         }
+        let arrival = self.network.arrival_time(self.now, by, node);
+        let arrival = arrival.filter(|_| self.ask_kernel(node, ticket));
         match arrival.and_then(|at| self.network.arrival_time(at, node, by)) {
             Some(at) => self.schedule_job(at, by, Work::Revoked(attempt)),
             None if self.now < until => {
-                let again = Work::Revoke(attempt, node, until);
+                let again = Work::Revoke(attempt, node, ticket, until);
                 self.schedule_job(self.now + REQUEST_INTERVAL, by, again);
             }
             None => {}
         }
+    }
+
+    /// Sends a ticket's request to a kernel. Returns true if that answers with the proof.
+    fn ask_kernel(&mut self, node: NodeId, ticket: Ticket) -> bool {
+        let obeys = self.on_kernel(node, |kernel, now| kernel.on_request(now, ticket));
+        if obeys {
+            self.resources.proofs.insert(ticket);
+        }
+        obeys
+    }
+
+    /// Repeats every request to revoke leases to one machine, and returns how many it obeyed.
+    pub(crate) fn repeat_revocations(&mut self, to: NodeId) -> usize {
+        let requests = self.resources.requests.clone().into_iter();
+        requests
+            .filter(|ticket| self.ask_kernel(to, *ticket))
+            .count()
     }
 
     /// Calls `act` on a machine's kernel, with the time of its own clock, and records the resources gained and lost.

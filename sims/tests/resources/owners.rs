@@ -1,9 +1,11 @@
 //! Tests of addresses that are or were used by another machine, and that no address is lost permanently.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, ChangeError};
+use ringwright_node::manager::{Change, ChangeError, Event};
 use ringwright_node::resource::{ExitCode, Operation};
+use ringwright_sims::script::Store;
 use ringwright_sims::{Cluster, Step};
 
 use super::{ADDRESS, configuration, settled, start};
@@ -174,18 +176,52 @@ fn an_unneeded_revocation_is_repaired() {
     assert_eq!(counted(&c), Vec::<String>::new());
 }
 
+/// Returns how many revocations a node has seen proven.
+fn proofs(c: &Cluster, id: u32) -> usize {
+    let events = c.world().resource_events(id);
+    events
+        .filter(|event| matches!(event, Event::Revoked { .. }))
+        .count()
+}
+
+/// A stranger records every request, whether or not it arrives, and every proof.
 #[test]
-fn the_shared_word_survives_restarts() {
-    let mut c = running();
-    let word = c.manager(1).shared().secret;
-    assert_ne!(word, [0; 2]);
-    for id in 1..=3 {
-        c.crash(id);
-        c.until("two", Step::is_settled);
-        start(&mut c, id);
-        c.until("three", Step::is_whole);
-        assert_eq!(c.manager(id).shared().secret, word);
+fn recorded_revocations_do_nothing() {
+    type Fault = fn(&mut Cluster) -> &mut Cluster;
+    let faults: [(Fault, Fault, usize); 4] = [
+        (|c| c.isolate(&[1]), Cluster::heal, 0),
+        (|c| c.freeze(1), |c| c.resume(1), 1),
+        (|c| c.crash(1), |c| c.start(1, Store::Kept), 1),
+        // The stranger has two proofs of this host by now, and the address must still wait.
+        (|c| c.isolate(&[1]), Cluster::heal, 0),
+    ];
+    let mut c = settled(3);
+    c.change(2, on(1, &address("10.0.0.56", "Started")))
+        .unwrap();
+    let is_home = |c: &Step| c.holders("ClusterIP") == [1] && c.is_whole();
+    c.until("placed", is_home);
+    for (fault, repair, proven) in faults {
+        c.pass(Duration::from_millis(100));
+        let before = proofs(&c, 2);
+        fault(&mut c).until("moved", |c| c.holders("ClusterIP") == [2]);
+        assert_eq!(proofs(&c, 2) - before, proven);
+        assert_eq!([2, 3].map(|id| c.repeat_revocations(id)), [0; 2]);
+        repair(&mut c).until("back", is_home);
+        assert_eq!([1, 2, 3].map(|id| c.repeat_revocations(id)), [0; 3]);
     }
+}
+
+#[test]
+fn a_holder_replaces_its_ticket_all_the_time() {
+    let mut c = running();
+    let mut seen = BTreeSet::new();
+    for _ in 0..5 {
+        assert!(seen.insert(c.executor(1).ticket().unwrap()));
+        assert_eq!(c.executor(2).ticket(), None, "it holds nothing");
+        c.pass(Duration::from_millis(2100));
+    }
+    c.crash(1).until("moved", |c| c.holders("ClusterIP") == [2]);
+    assert_eq!(proofs(&c, 2), 1);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Executes the node's decisions about resources.
 
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal};
 use ringwright_node::{NodeEntry, NodeId};
 use tokio::time::Instant;
@@ -24,7 +24,8 @@ pub trait Executor: Send + Sync + 'static {
         lease: Option<Lease<Instant>>,
     ) -> impl Future<Output = Outcome> + Send;
 
-    /// Extends the lease of a started resource. A call that takes effect after `until` must extend nothing.
+    /// Moves the end of a started resource's lease to `until`, which may be earlier than the last end: [`Renewal::Renewed`] promises
+    /// that the resource is gone by then. A call that takes effect after `until` must extend nothing.
     fn renew(&self, resource: &str, until: Instant) -> impl Future<Output = Renewal> + Send {
         let _ = (resource, until);
         std::future::ready(Renewal::Lost)
@@ -36,10 +37,16 @@ pub trait Executor: Send + Sync + 'static {
         std::future::ready(())
     }
 
-    /// Called when the members have agreed on a secret word. From now on this host releases its resources when it receives the word, and
-    /// [`Executor::revoke`] sends it to others. 0 means none.
-    fn set_secret(&self, word: ClusterSecret) -> impl Future<Output = ()> + Send {
-        let _ = word;
+    /// Called when the members have changed. A node that was away may have claimed what this one holds.
+    fn set_members(&self, members: &[NodeId]) -> impl Future<Output = ()> + Send {
+        let _ = members;
+        std::future::ready(())
+    }
+
+    /// From now on this host releases its resources when another calls [`Executor::revoke`] with this ticket, and with no other. A
+    /// call begins when the last one has returned.
+    fn set_ticket(&self, ticket: Option<Ticket>) -> impl Future<Output = ()> + Send {
+        let _ = ticket;
         std::future::ready(())
     }
 
@@ -48,8 +55,8 @@ pub trait Executor: Send + Sync + 'static {
     /// either.
     ///
     /// It may keep trying indefinitely: the loop drops the future when the leases have expired.
-    fn revoke(&self, node: NodeId) -> impl Future<Output = bool> + Send {
-        let _ = node;
+    fn revoke(&self, node: NodeId, ticket: Ticket) -> impl Future<Output = bool> + Send {
+        let _ = (node, ticket);
         std::future::ready(false)
     }
 

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ringwright_node::manager::{ClusterSecret, Input};
+use ringwright_node::manager::{Input, Ticket};
 use ringwright_node::resource::{
     Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal,
 };
 use ringwright_node::{NodeEntry, NodeId};
+use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
 
@@ -21,6 +22,8 @@ pub(crate) struct Jobs<E> {
     tasks: JoinSet<Option<Input>>,
     /// Jobs that can be cancelled.
     acting: BTreeMap<AttemptId, AbortHandle>,
+    /// Closed when the last job that tells the executor something has ended.
+    told: Option<oneshot::Receiver<()>>,
 }
 
 impl<E: Executor> Jobs<E> {
@@ -29,6 +32,7 @@ impl<E: Executor> Jobs<E> {
             executor: Arc::new(executor),
             tasks: JoinSet::new(),
             acting: BTreeMap::new(),
+            told: None,
         }
     }
 
@@ -81,12 +85,13 @@ impl<E: Executor> Jobs<E> {
         clock: Clock,
         attempt: AttemptId,
         node: NodeId,
+        ticket: Ticket,
         until: ringwright_node::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let until = clock.at(until);
         self.tasks.spawn(async move {
-            let revoked = timeout_at(until, executor.revoke(node)).await;
+            let revoked = timeout_at(until, executor.revoke(node, ticket)).await;
             (revoked == Ok(true)).then_some(Input::Revoked { attempt })
         });
     }
@@ -94,17 +99,31 @@ impl<E: Executor> Jobs<E> {
     /// Passes the current nodelist to the executor.
     pub(crate) fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
         let executor = Arc::clone(&self.executor);
-        self.tasks.spawn(async move {
-            executor.set_nodes(&nodes).await;
-            None
-        });
+        self.tell(async move { executor.set_nodes(&nodes).await });
     }
 
-    /// Passes the secret word by which hosts release their resources to the executor.
-    pub(crate) fn set_secret(&mut self, word: ClusterSecret) {
+    /// Passes the current members to the executor.
+    pub(crate) fn set_members(&mut self, members: Vec<NodeId>) {
         let executor = Arc::clone(&self.executor);
+        self.tell(async move { executor.set_members(&members).await });
+    }
+
+    /// Passes the ticket that revokes this host's leases to the executor.
+    pub(crate) fn set_ticket(&mut self, ticket: Option<Ticket>) {
+        let executor = Arc::clone(&self.executor);
+        self.tell(async move { executor.set_ticket(ticket).await });
+    }
+
+    /// Runs a job without an answer after the others of its kind, so that the later of two changes wins.
+    fn tell(&mut self, job: impl Future<Output = ()> + Send + 'static) {
+        let (running, ended) = oneshot::channel();
+        let last = self.told.replace(ended);
         self.tasks.spawn(async move {
-            executor.set_secret(word).await;
+            if let Some(last) = last {
+                let _ = last.await;
+            }
+            job.await;
+            drop(running);
             None
         });
     }

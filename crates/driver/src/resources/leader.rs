@@ -238,3 +238,22 @@ impl Node {
         self.change(change).await.map(|_| ())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_leadership_can_be_shortened() {
+        let leaders = Leaders::default();
+        let mut until = leaders.follow("leader-a");
+        let earlier = Instant::now() + Duration::from_hours(1);
+        leaders.set("leader-a", Some(earlier + Duration::from_hours(1)));
+        until.mark_unchanged();
+        assert_eq!(leaders.renew("leader-a", earlier).await, Renewal::Renewed);
+        assert!(until.has_changed().unwrap(), "`lost` must wake");
+        assert_eq!(*until.borrow(), Some(earlier));
+    }
+}

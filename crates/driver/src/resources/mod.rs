@@ -9,7 +9,7 @@ mod saver;
 use std::collections::BTreeMap;
 use std::io;
 
-use ringwright_node::manager::{Change, Input, Output};
+use ringwright_node::manager::{Change, Event, Input, Output};
 use ringwright_node::{Config, NodeEntry};
 
 pub use executor::{Executor, NoExecutor};
@@ -99,9 +99,10 @@ impl<E: Executor> Resources<E> {
             Output::Revoke {
                 attempt,
                 node,
+                ticket,
                 until,
-            } => self.jobs.revoke(clock, attempt, node, until),
-            Output::ClusterSecret(word) => self.jobs.set_secret(word),
+            } => self.jobs.revoke(clock, attempt, node, ticket, until),
+            Output::Ticket(ticket) => self.jobs.set_ticket(ticket),
             Output::Fence { attempt, request } => self.jobs.fence(attempt, request),
             Output::Changed { id, result } => {
                 if let Some(reply) = self.changes.remove(&id) {
@@ -110,6 +111,9 @@ impl<E: Executor> Resources<E> {
                 }
             }
             Output::Event(event) => {
+                if let Event::Settled { members, .. } = &event {
+                    self.jobs.set_members(members.clone());
+                }
                 log.resource_event(&event);
                 feed.send(NodeEvent::Resource(event));
             }

@@ -93,9 +93,9 @@ pub(super) fn output(output: &Output) -> EntryBody {
         .at(Detail::Groups)
         .with("attempt", attempt.0)
         .with("node", node.0),
-        Output::ClusterSecret(_) => EntryBody::new(
-            "word",
-            "agrees with the other members on the secret for revoking leases".to_owned(),
+        Output::Ticket(_) => EntryBody::new(
+            "ticket",
+            "replaces the ticket that revokes its leases".to_owned(),
         )
         .at(Detail::Inputs),
         Output::Fence { attempt, request } => {

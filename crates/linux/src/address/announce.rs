@@ -11,26 +11,26 @@ use super::arp::Arp;
 use super::error::AddressError;
 use super::kernel::Place;
 use super::neighbour;
-use super::packet::{ArpSocket, Hardware};
+use super::packet::{Hardware, PacketSocket};
 
 /// Maximum age of permission to announce an address. Frames bypass the packet filter, so a process that has been paused since would
 /// announce an address that another host may have by now.
 const PERMISSION_MAX_AGE: Duration = Duration::from_millis(10);
 
-/// Attempts to get fresh permission; on a busy machine the kernel may take longer to answer.
-const ATTEMPTS: usize = 10;
+/// Attempts to get fresh permission. Each may take twice as long as the last: a machine that is late every time is slow, not paused.
+const ATTEMPTS: u32 = 10;
 
 /// Returns true if `wanted` has just returned true.
 async fn has_fresh_permission<F: Future<Output = bool>>(
     wanted: &impl Fn() -> F,
     now: impl Fn() -> Instant,
 ) -> bool {
-    for _ in 0..ATTEMPTS {
+    for attempt in 0..ATTEMPTS {
         let asked = now();
         if !wanted().await {
             return false;
         }
-        if now() < asked + PERMISSION_MAX_AGE {
+        if now() < asked + PERMISSION_MAX_AGE * (1 << attempt) {
             return true;
         }
     }
@@ -45,11 +45,11 @@ pub(super) async fn announce<F: Future<Output = bool>>(
     interval: Duration,
     wanted: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let Some(hardware) = Hardware::look_up(&place.name)? else {
+    let Some(hardware) = Hardware::look_up(&place.name).await? else {
         return Ok(());
     };
     let socket = match ip {
-        IpAddr::V4(_) => Some(ArpSocket::send_only(&hardware).map_err(raw)?),
+        IpAddr::V4(_) => Some(PacketSocket::sender(&hardware).map_err(raw)?),
         IpAddr::V6(_) => None,
     };
     for number in 0..count {
@@ -110,19 +110,29 @@ mod tests {
             (0, true, true, 1),
             (1, true, true, 2),
             (1, false, false, 2),
-            (usize::MAX, true, false, ATTEMPTS),
+            (u32::MAX, true, false, ATTEMPTS),
         ] {
             let (asked, time) = (Cell::new(0), Cell::new(Instant::now()));
             let wanted = async || {
                 asked.set(asked.get() + 1);
                 let pauses = asked.get() <= pauses;
                 if pauses {
-                    time.set(time.get() + PERMISSION_MAX_AGE);
+                    time.set(time.get() + Duration::from_mins(1));
                 }
                 pauses || last
             };
             assert_eq!(has_fresh_permission(&wanted, || time.get()).await, expected);
             assert_eq!(asked.get(), questions);
         }
+    }
+
+    #[tokio::test]
+    async fn a_slow_machine_gets_permission() {
+        let time = Cell::new(Instant::now());
+        let wanted = async || {
+            time.set(time.get() + PERMISSION_MAX_AGE * 100);
+            true
+        };
+        assert!(has_fresh_permission(&wanted, || time.get()).await);
     }
 }

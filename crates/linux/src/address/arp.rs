@@ -17,6 +17,9 @@ pub(crate) const ETHERTYPE: u16 = 0x0806;
 /// Length of a frame without padding, in bytes.
 pub(crate) const FRAME_BYTES: usize = 42;
 
+/// Offset of the sender's IP address in a frame.
+pub(crate) const SENDER_IP: u32 = 28;
+
 /// The broadcast address.
 pub(crate) const BROADCAST: Mac = [0xff; 6];
 const REQUEST: u16 = 1;
@@ -44,13 +47,10 @@ impl Arp {
         }
     }
 
-    /// Builds a probe that carries `word` in its sender IP and target MAC fields. The sender IP must stay unspecified for the
-    /// owner to answer.
-    pub(crate) fn probe_with(mac: Mac, ip: Ipv4Addr, word: [u8; 10]) -> Self {
-        let mut target_mac = [0; 6];
-        target_mac.copy_from_slice(&word[4..]);
+    /// Builds a probe that carries `word` in its target MAC field, which receivers ignore.
+    pub(crate) fn probe_with(mac: Mac, ip: Ipv4Addr, word: Mac) -> Self {
         Self {
-            target_mac,
+            target_mac: word,
             ..Self::probe(mac, ip)
         }
     }

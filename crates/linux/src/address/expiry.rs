@@ -8,7 +8,7 @@ use ringwright_node::resource::Lease;
 use tokio::time::Instant;
 
 use super::filter;
-use super::kernel::{self, Place, Presence, SetOutcome};
+use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome};
 use super::lifetime::FOREVER;
 use super::spec::AddressSpec;
 
@@ -31,54 +31,39 @@ impl Expiry {
     /// system calls, and leaves the tables `ringwright` in `nf_tables`, which do nothing until an address is leased.
     #[must_use]
     pub fn probe() -> (Self, Option<io::Error>) {
-        match filter::set_up() {
+        let addresses = kernel::all_addresses().unwrap_or_default().into_iter();
+        let left = addresses.filter(|address| address.protocol == PROTOCOL);
+        match filter::set_up(&left.map(|address| address.ip).collect::<Vec<_>>()) {
             Ok(()) => (Self::Exact, None),
             Err(error) => (Self::Seconds, Some(error)),
         }
     }
 
-    /// Adds an address, or takes over an existing one, to be held on `lease`; `None` means forever.
-    pub(super) fn add(
-        self,
-        spec: &AddressSpec,
-        place: &Place,
-        lease: Option<Lease<Instant>>,
-        known: Presence,
-    ) -> io::Result<SetOutcome> {
-        let valid = match (self, lease) {
-            (Self::Seconds, Some(lease)) => {
-                return kernel::set_until(spec, place, lease.until, known);
-            }
-            (Self::Seconds, None) => FOREVER,
-            (Self::Exact, None) => {
-                filter::forget(spec.ip)?;
-                FOREVER
-            }
-            (Self::Exact, Some(lease)) => match filter::lease(spec.ip, lease)? {
-                SetOutcome::Done => lifetime(lease.until),
-                refused => return Ok(refused),
-            },
-        };
-        kernel::set(spec, place, valid, known).map(|()| SetOutcome::Done)
+    /// Tells the packet filter about a lease, before the address is added; `None` means forever.
+    pub(super) fn grant(self, ip: IpAddr, lease: Option<Lease<Instant>>) -> io::Result<SetOutcome> {
+        match (self, lease) {
+            (Self::Seconds, _) => Ok(SetOutcome::Done),
+            (Self::Exact, None) => filter::forget(ip).map(|()| SetOutcome::Done),
+            (Self::Exact, Some(lease)) => filter::lease(ip, lease),
+        }
     }
 
-    /// Adds an address that was just removed again, until its lease ends.
-    pub(super) fn add_again(
+    /// Adds an address, or sets its lifetime, for a lease that ends at `until`.
+    pub(super) fn set(
         self,
         spec: &AddressSpec,
         place: &Place,
         until: Option<Instant>,
+        known: Presence,
     ) -> io::Result<SetOutcome> {
         let valid = match (self, until) {
-            (Self::Seconds, Some(until)) => {
-                return kernel::set_until(spec, place, until, Presence::Absent);
-            }
+            (Self::Seconds, Some(until)) => return kernel::set_until(spec, place, until, known),
             (_, until) => until.map_or(FOREVER, lifetime),
         };
-        kernel::set(spec, place, valid, Presence::Absent).map(|()| SetOutcome::Done)
+        kernel::set(spec, place, valid, known).map(|()| SetOutcome::Done)
     }
 
-    /// Extends the lease from `last`, its current end, to the later `until`.
+    /// Moves the end of a lease from `last` to `until`.
     pub(super) fn renew(
         self,
         spec: &AddressSpec,
@@ -89,7 +74,11 @@ impl Expiry {
         if self == Self::Seconds {
             return kernel::set_until(spec, place, until, Presence::Present);
         }
-        filter::renew(spec.ip, last, until)
+        if until < last {
+            // The lifetime first: the address would answer again if it outlasted its silence.
+            kernel::set(spec, place, lifetime(until), Presence::Present)?;
+        }
+        filter::renew(spec.ip, until)
     }
 
     /// Returns true if another host may have taken over since this lease was given, because it has expired or was revoked.
@@ -116,7 +105,7 @@ impl Expiry {
 
 /// Renews the lifetime of an address with an exact lease in the kernel. Returns when to call this again. The lifetime is short,
 /// so the address of a killed process doesn't linger.
-pub(super) fn keep(spec: &AddressSpec, place: &Place, until: Instant) -> io::Result<Instant> {
+pub(super) fn prolong(spec: &AddressSpec, place: &Place, until: Instant) -> io::Result<Instant> {
     let valid = lifetime(until);
     kernel::set(spec, place, valid, Presence::Present)?;
     Ok(Instant::now() + (Duration::from_secs(valid.into()) / 3).min(CHECK_INTERVAL))

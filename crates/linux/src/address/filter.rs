@@ -8,55 +8,23 @@
 //! Another host of the same cluster and network can also revoke a lease ([`super::revoke`]). Whatever happens to this process,
 //! the rules themselves answer two requests and add an entry to the set `revoked`. While that entry exists, every address in
 //! `floating` is silent.
+//!
+//! Other programs may delete the tables, or load a saved copy, which switches them off ([`super::rules`]). This process remembers
+//! what belongs in them, and builds them anew before it next relies on them.
 
+use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
-use std::sync::{Mutex, PoisonError};
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ringwright_node::resource::Lease;
 use tokio::time::Instant;
 
 use super::kernel::SetOutcome;
-use super::revoke::{ARP_DONE, ECHO_CODE, ECHO_DONE, Secret};
-use crate::nftables::{
-    Attribute, Batch, Expression, Family, Header, Hook, Key, MessageType, remaining_time,
-};
-
-const TABLE: &str = "ringwright";
-const LEASED: [&str; 2] = ["leased", "leased6"];
-const FLOATING: [&str; 2] = ["floating", "floating6"];
-const REVOKED: &str = "revoked";
-/// Remembers the last revocation after a new lease has been granted.
-const LAST_REVOCATION: &str = "formerly";
-/// The only entry that `revoked` and `formerly` ever have.
-const ALL: [u8; 4] = [0; 4];
-/// The hosts that may revoke leases.
-const NODES: &str = "nodes";
-
-/// The sets of each table.
-const SETS: [(Family, &[(&str, Key)]); 2] = [
-    (
-        Family::Inet,
-        &[
-            (LEASED[0], Key::Ipv4),
-            (FLOATING[0], Key::Ipv4),
-            (LEASED[1], Key::Ipv6),
-            (FLOATING[1], Key::Ipv6),
-            (REVOKED, Key::Ipv4),
-            (LAST_REVOCATION, Key::Ipv4),
-            (NODES, Key::Ipv4),
-        ],
-    ),
-    (
-        Family::Arp,
-        &[
-            (LEASED[0], Key::Ipv4),
-            (FLOATING[0], Key::Ipv4),
-            (REVOKED, Key::Ipv4),
-        ],
-    ),
-];
+use super::revoke::Words;
+use super::rules::{self, ALL, FAMILIES, FLOATING, LEASED, MEMORY, RESTORED, REVOKED, TABLE};
+use crate::nftables::{Attribute, Batch, Family, Hook, MessageType, exists, remaining_time};
 
 /// Initial time allowed for a request; the kernel answers once all CPUs have seen the change.
 const REQUEST: Duration = Duration::from_millis(20);
@@ -65,122 +33,262 @@ const TICK: Duration = Duration::from_millis(10);
 /// Longest time for which the kernel may keep an address after its lease: one and a half seconds of lifetime, one second of
 /// delay, and a margin.
 pub(super) const LINGER: Duration = Duration::from_secs(4);
-/// Time for which a revocation is remembered: longer than any lease that it ended.
-const MEMORY: Duration = Duration::from_hours(24);
 
-/// The secret that revokes this host's leases and the hosts that may use it; `None` if no host may.
-static REVOKERS: Mutex<Option<(Secret, Vec<Ipv4Addr>)>> = Mutex::new(None);
+/// What belongs in the tables.
+struct Filter {
+    /// The words of the ticket that revokes this host's leases.
+    words: Option<Words>,
+    leases: BTreeMap<IpAddr, Granted>,
+    /// When this host's leases were last revoked.
+    revoked: Option<Instant>,
+}
 
-/// Sets the secret and the hosts that may revoke this host's leases.
-pub(crate) fn allow_revocation(secret: Option<Secret>, nodes: Vec<Ipv4Addr>) -> io::Result<()> {
-    let revokers = secret.map(|secret| (secret, nodes));
-    *REVOKERS.lock().unwrap_or_else(PoisonError::into_inner) = revokers;
-    set_up()
+#[derive(Clone, Copy)]
+struct Granted {
+    until: Instant,
+    is_revoked: bool,
+}
+
+static FILTER: Mutex<Filter> = Mutex::new(Filter {
+    words: None,
+    leases: BTreeMap::new(),
+    revoked: None,
+});
+
+fn filter() -> MutexGuard<'static, Filter> {
+    FILTER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Creates the tables in advance, so that the first lease doesn't have to wait, and to find out whether the kernel supports them.
+/// `left` are the addresses that an earlier process left here, which must fall silent whatever version has made the tables.
+pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
+    let mut filter = filter();
+    for &ip in left {
+        if let Some(silent) = remaining_time(Family::Inet, &element(FLOATING, ip, None))? {
+            let now = Instant::now();
+            filter.leases.entry(ip).or_insert(Granted {
+                until: (now + silent).checked_sub(LINGER).unwrap_or(now),
+                is_revoked: true,
+            });
+        }
+    }
+    filter.check()?;
+    filter.write_rules()
+}
+
+/// Replaces the ticket that revokes this host's leases. A revocation by the last one stays in force.
+pub(crate) fn allow_revocation(words: Option<Words>) -> io::Result<()> {
+    let mut filter = filter();
+    let checked = filter.check();
+    filter.words = words;
+    checked?;
+    filter.write_rules()
 }
 
 /// Allows traffic for an address until its lease ends, unless all leases were revoked after this one was given.
 pub(super) fn lease(ip: IpAddr, lease: Lease<Instant>) -> io::Result<SetOutcome> {
-    if is_revoked(lease)? {
+    let mut filter = filter();
+    if filter.check()? && !filter.has_revoked(lease) {
+        // Addresses that were held before the revocation stay silent.
+        filter.build()?;
+    }
+    if filter.has_revoked(lease) {
         return Ok(SetOutcome::TooLate);
     }
-    if let Some(revoked) = revoked()? {
-        clear_revocation(revoked)?;
-    }
-    set(ip, lease.until, false)
+    filter.set(ip, lease.until, false)
 }
 
 /// Returns true if this host's leases were revoked after `lease` was given.
 pub(super) fn is_revoked(lease: Lease<Instant>) -> io::Result<bool> {
-    let last = revoked()?.max(when(Family::Inet, LAST_REVOCATION)?);
-    Ok(last.is_some_and(|last| lease.since <= last + TICK))
+    let mut filter = filter();
+    filter.check()?;
+    Ok(filter.has_revoked(lease))
 }
 
-/// Allows new leases after a revocation. Addresses that were held before it stay silent.
-fn clear_revocation(revoked: Instant) -> io::Result<()> {
-    let mut batch = Batch::new();
-    for (family, sets) in SETS {
-        for (set, _) in sets.iter().filter(|(set, _)| LEASED.contains(set)) {
-            let elements = Attribute::elements(TABLE, set);
-            batch.add(family, MessageType::DeleteElement, &elements);
+/// Moves the end of a lease to `until`, if it is still valid.
+pub(super) fn renew(ip: IpAddr, until: Instant) -> io::Result<SetOutcome> {
+    let mut filter = filter();
+    let mut renew = || {
+        filter.check()?;
+        match filter.leases.get(&ip) {
+            Some(granted) if !granted.is_revoked => filter.set(ip, until, true),
+            _ => Ok(SetOutcome::Gone),
         }
-        let all = Attribute::element(TABLE, REVOKED, &ALL, None);
-        batch.add(family, MessageType::AddElement, &all);
-        batch.add(family, MessageType::DeleteElement, &all);
-    }
-    let left = MEMORY.saturating_sub(revoked.elapsed());
-    let elements = Attribute::elements(TABLE, LAST_REVOCATION);
-    batch.add(Family::Inet, MessageType::DeleteElement, &elements);
-    let formerly = Attribute::element(TABLE, LAST_REVOCATION, &ALL, Some(left));
-    batch.add(Family::Inet, MessageType::AddElement, &formerly);
-    batch.send()
-}
-
-/// Extends the lease from `last` to `until`, if it is still valid.
-pub(super) fn renew(ip: IpAddr, last: Instant, until: Instant) -> io::Result<SetOutcome> {
-    if revoked()?.is_some() {
-        return Ok(SetOutcome::Gone);
-    }
-    match set(ip, until, true)? {
-        SetOutcome::Gone if Instant::now() < last && !is_in(FLOATING, ip)? => {
-            // The table is gone, perhaps because all of the host's rules were flushed.
-            set(ip, until, false)
-        }
+    };
+    match renew()? {
+        // The tables may have been deleted just after the check.
+        SetOutcome::Gone => renew(),
         done => Ok(done),
     }
 }
 
 /// Returns true if the address is present, but neither receives nor sends anything.
 pub(super) fn is_silent(ip: IpAddr) -> io::Result<bool> {
-    Ok(is_in(FLOATING, ip)? && (revoked()?.is_some() || !is_in(LEASED, ip)?))
-}
-
-fn is_in(sets: [&str; 2], ip: IpAddr) -> io::Result<bool> {
-    Ok(remaining_time(Family::Inet, &element(sets, ip, None))?.is_some())
-}
-
-/// Returns when this host's leases were last revoked, if none was granted since.
-fn revoked() -> io::Result<Option<Instant>> {
-    Ok(when(Family::Inet, REVOKED)?.max(when(Family::Arp, REVOKED)?))
-}
-
-/// Returns when the entry of a set was added, if there is one.
-fn when(family: Family, set: &str) -> io::Result<Option<Instant>> {
-    let left = remaining_time(family, &Attribute::element(TABLE, set, &ALL, None))?;
-    Ok(left.and_then(|left| Instant::now().checked_sub(MEMORY.saturating_sub(left))))
-}
-
-fn set(ip: IpAddr, until: Instant, mut renew: bool) -> io::Result<SetOutcome> {
-    let mut allowed = REQUEST;
-    loop {
-        let before = Instant::now();
-        let left = until.saturating_duration_since(before + allowed + TICK);
-        if left.is_zero() {
-            return Ok(SetOutcome::TooLate);
-        }
-        match grant(ip, left, renew) {
-            Err(error) if renew && is_missing(&error) => return Ok(SetOutcome::Gone),
-            Err(error) if is_missing(&error) => {
-                set_up()?;
-                grant(ip, left, renew)?;
-            }
-            other => other?,
-        }
-        if before.elapsed() <= allowed {
-            return Ok(SetOutcome::Done);
-        }
-        // This process was stopped or the kernel was busy in between, so the granted time may be too long.
-        if until <= Instant::now() {
-            change(ip, &clean(LEASED))?;
-        }
-        (renew, allowed) = (true, allowed * 2);
-    }
+    let mut filter = filter();
+    let is_blocked = filter.check()?;
+    let is_in = |sets| exists(Family::Inet, &element(sets, ip, None));
+    Ok(is_in(FLOATING)? && (is_blocked || !is_in(LEASED)?))
 }
 
 /// Removes all entries of an address that is gone, or is held without a lease.
 pub(super) fn forget(ip: IpAddr) -> io::Result<()> {
+    let mut filter = filter();
+    filter.leases.remove(&ip);
     match change(ip, &[clean(LEASED), clean(FLOATING)].concat()) {
         Err(error) if is_missing(&error) => Ok(()),
         other => other,
+    }
+}
+
+impl Filter {
+    fn has_revoked(&self, lease: Lease<Instant>) -> bool {
+        self.revoked.is_some_and(|at| lease.since <= at + TICK)
+    }
+
+    /// Takes note of a revocation, and repairs the tables. Returns true if a revocation silences every leased address.
+    fn check(&mut self) -> io::Result<bool> {
+        // In this order, so that an entry which came from a listing is never believed.
+        let revoked = revoked_at(ALL)?;
+        if !is_original()? {
+            return self.build().map(|()| false);
+        }
+        self.on_revoked(revoked);
+        Ok(revoked.is_some())
+    }
+
+    fn on_revoked(&mut self, at: Option<Instant>) {
+        self.revoked = self.revoked.max(at);
+        for granted in self.leases.values_mut() {
+            granted.is_revoked |= at.is_some();
+        }
+    }
+
+    /// Replaces the tables. Leases that were revoked or have expired stay silent, and a ticket that was used is left out.
+    fn build(&mut self) -> io::Result<()> {
+        if let Some(used) = self
+            .words
+            .map_or(Ok(None), |words| revoked_at(words.label))?
+        {
+            self.words = None;
+            self.on_revoked(Some(used));
+        }
+        let now = Instant::now();
+        self.leases.retain(|_, it| it.until + LINGER > now + TICK);
+        let is_valid = |it: &Granted| !it.is_revoked && it.until > now + REQUEST + TICK;
+        let mut batch = Batch::new();
+        for family in FAMILIES {
+            add_table(&mut batch, family);
+            // No request may be answered with a proof before all addresses are in the sets.
+            add_rules(&mut batch, family, None);
+        }
+        for (&ip, granted) in self.leases.iter().filter(|(_, it)| !is_valid(it)) {
+            add_changes(&mut batch, ip, &[float(granted.until + LINGER - now)]);
+        }
+        batch.send()?;
+        for (ip, granted) in self.leases.clone() {
+            if is_valid(&granted) && self.set(ip, granted.until, false)? != SetOutcome::Done {
+                change(ip, &[float(LINGER)])?;
+            }
+        }
+        self.write_rules()
+    }
+
+    fn write_rules(&self) -> io::Result<()> {
+        let mut batch = Batch::new();
+        for family in FAMILIES {
+            add_rules(&mut batch, family, self.words.as_ref());
+        }
+        batch.send()
+    }
+
+    /// Lets a lease end by `until`. With `renew`, it must not have expired.
+    fn set(&mut self, ip: IpAddr, until: Instant, mut renew: bool) -> io::Result<SetOutcome> {
+        let mut allowed = REQUEST;
+        loop {
+            let before = Instant::now();
+            let left = until.saturating_duration_since(before + allowed + TICK);
+            if left < TICK && allowed == REQUEST {
+                return Ok(SetOutcome::TooLate);
+            }
+            if left < TICK {
+                return change(ip, &clean(LEASED)).map(|()| SetOutcome::Gone);
+            }
+            match grant(ip, left, renew) {
+                Err(error) if is_missing(&error) => return Ok(SetOutcome::Gone),
+                other => other?,
+            }
+            if before.elapsed() <= allowed || ends_by(ip, until)? {
+                let is_revoked = false;
+                self.leases.insert(ip, Granted { until, is_revoked });
+                return Ok(SetOutcome::Done);
+            }
+            // This process was stopped or the kernel was busy before the time began to count, so the lease is too long.
+            (renew, allowed) = (true, allowed * 2);
+        }
+    }
+}
+
+/// Returns true if the kernel has a lease of the address that ends by `until`.
+fn ends_by(ip: IpAddr, until: Instant) -> io::Result<bool> {
+    let left = remaining_time(Family::Inet, &element(LEASED, ip, None))?;
+    Ok(left.is_some_and(|left| Instant::now() + left + TICK <= until))
+}
+
+/// Returns true if the tables are as ringwright has made them: neither deleted nor loaded from a listing.
+fn is_original() -> io::Result<bool> {
+    for family in FAMILIES {
+        let has = |key: &[u8]| exists(family, &Attribute::element(TABLE, RESTORED, key, None));
+        for [ours, loaded] in rules::markers(family).take(1) {
+            if !has(&ours)? || has(&loaded)? {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
+}
+
+/// Returns when a rule last put this key into `revoked`, if it is there.
+fn revoked_at(key: [u8; 4]) -> io::Result<Option<Instant>> {
+    let element = Attribute::element(TABLE, REVOKED, &key, None);
+    let left = remaining_time(Family::Inet, &element)?.max(remaining_time(Family::Arp, &element)?);
+    let now = Instant::now();
+    Ok(left.map(|left| now.checked_sub(MEMORY.saturating_sub(left)).unwrap_or(now)))
+}
+
+/// Replaces a table with one without rules or leases.
+fn add_table(batch: &mut Batch, family: Family) {
+    // The kernel refuses to delete a missing table.
+    for request in [
+        MessageType::AddTable,
+        MessageType::DeleteTable,
+        MessageType::AddTable,
+    ] {
+        batch.add(family, request, &Attribute::table(TABLE));
+    }
+    for (set, key) in rules::sets(family) {
+        batch.add(
+            family,
+            MessageType::AddSet,
+            &Attribute::set(TABLE, set, key),
+        );
+    }
+    for [ours, _] in rules::markers(family) {
+        let marker = Attribute::element(TABLE, RESTORED, &ours, None);
+        batch.add(family, MessageType::AddElement, &marker);
+    }
+}
+
+/// Replaces the rules of a table.
+fn add_rules(batch: &mut Batch, family: Family, words: Option<&Words>) {
+    for hook in [Hook::In, Hook::Out] {
+        let chain = Attribute::chain(TABLE, family, hook);
+        batch.add(family, MessageType::AddChain, &chain);
+        let all = Attribute::rules(TABLE, hook);
+        batch.add(family, MessageType::DeleteRule, &all);
+    }
+    for (hook, rule) in rules::rules(family, words) {
+        let rule = Attribute::rule(TABLE, hook, &rule);
+        batch.add(family, MessageType::AddRule, &rule);
     }
 }
 
@@ -195,6 +303,10 @@ fn clean(sets: [&'static str; 2]) -> [Change; 2] {
     ]
 }
 
+fn float(time: Duration) -> Change {
+    (MessageType::AddElement, FLOATING, Some(time))
+}
+
 fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     let before = if renew {
         let delete = |sets| (MessageType::DeleteElement, sets, None);
@@ -204,25 +316,29 @@ fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     };
     let after = [
         (MessageType::AddElement, LEASED, Some(left)),
-        (MessageType::AddElement, FLOATING, Some(left + LINGER)),
+        float(left + LINGER),
     ];
     change(ip, &[&before[..], &after].concat())
 }
 
 /// Applies all changes atomically.
 fn change(ip: IpAddr, changes: &[Change]) -> io::Result<()> {
+    let mut batch = Batch::new();
+    add_changes(&mut batch, ip, changes);
+    batch.send()
+}
+
+fn add_changes(batch: &mut Batch, ip: IpAddr, changes: &[Change]) {
     // The families that see the address's packets and ARP requests for it.
     let families: &[_] = match ip {
-        IpAddr::V4(_) => &[Family::Inet, Family::Arp],
+        IpAddr::V4(_) => &FAMILIES,
         IpAddr::V6(_) => &[Family::Inet],
     };
-    let mut batch = Batch::new();
     for &family in families {
         for &(request, sets, time) in changes {
             batch.add(family, request, &element(sets, ip, time));
         }
     }
-    batch.send()
 }
 
 fn is_missing(error: &io::Error) -> bool {
@@ -234,178 +350,4 @@ fn element([four, six]: [&str; 2], ip: IpAddr, time: Option<Duration>) -> Vec<At
         IpAddr::V4(ip) => Attribute::element(TABLE, four, &ip.octets(), time),
         IpAddr::V6(ip) => Attribute::element(TABLE, six, &ip.octets(), time),
     }
-}
-
-/// Creates the tables in advance, so that the first lease doesn't have to wait, and to find out whether the kernel supports them.
-/// Existing tables keep their entries, but their rules are replaced, as an older version may have created them.
-pub(super) fn set_up() -> io::Result<()> {
-    let revokers = REVOKERS.lock().unwrap_or_else(PoisonError::into_inner);
-    let revokers = revokers.as_ref();
-    for (family, sets) in SETS {
-        let mut batch = Batch::new();
-        batch.add(family, MessageType::AddTable, &Attribute::table(TABLE));
-        for (set, key) in sets {
-            let set = Attribute::set(TABLE, set, *key);
-            batch.add(family, MessageType::AddSet, &set);
-        }
-        for hook in [Hook::In, Hook::Out] {
-            let chain = Attribute::chain(TABLE, family, hook);
-            batch.add(family, MessageType::AddChain, &chain);
-            batch.add(
-                family,
-                MessageType::DeleteRule,
-                &Attribute::rules(TABLE, hook),
-            );
-        }
-        let secret = revokers.map(|(secret, _)| secret);
-        let rules = if family == Family::Arp {
-            arp(secret)
-        } else {
-            allow(
-                &mut batch,
-                revokers.map_or(&[], |(_, nodes)| nodes.as_slice()),
-            );
-            inet(secret)
-        };
-        for (hook, rule) in rules {
-            let rule = Attribute::rule(TABLE, hook, &rule);
-            batch.add(family, MessageType::AddRule, &rule);
-        }
-        batch.send()?;
-    }
-    Ok(())
-}
-
-/// Allows exactly these hosts to revoke leases.
-fn allow(batch: &mut Batch, nodes: &[Ipv4Addr]) {
-    let all = Attribute::elements(TABLE, NODES);
-    batch.add(Family::Inet, MessageType::DeleteElement, &all);
-    for node in nodes {
-        let node = Attribute::element(TABLE, NODES, &node.octets(), None);
-        batch.add(Family::Inet, MessageType::AddElement, &node);
-    }
-}
-
-type Rule<'a> = (Hook, Vec<Expression<'a>>);
-
-const fn load(of: Header, offset: u32, len: u32) -> Expression<'static> {
-    Expression::Take { of, offset, len }
-}
-
-/// Drops packets from, to or about a floating address without a valid lease. The address is the value that `found` loads last.
-fn silence(hook: Hook, found: &[Expression<'static>], version: usize) -> [Rule<'static>; 2] {
-    let floats = [found, &[Expression::In(FLOATING[version])]].concat();
-    let lapsed = [Expression::NotIn(LEASED[version]), Expression::Drop];
-    let revoked = [
-        Expression::Constant(&ALL),
-        Expression::In(REVOKED),
-        Expression::Drop,
-    ];
-    [
-        (hook, [&floats[..], &lapsed].concat()),
-        (hook, [&floats[..], &revoked].concat()),
-    ]
-}
-
-const IPV4: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[2])];
-const IPV6: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[10])];
-
-/// Matches an echo request with the secret from another node, and replaces its payload, which the kernel echoes, with a
-/// confirmation. A TTL of 255 proves that no router has forwarded the request (RFC 5082).
-fn revoke_by_echo(secret: &Secret) -> Rule<'_> {
-    use Expression::{Constant, In, Is, Put, Write};
-    use Header::{Network, Transport};
-    let rule = [
-        &IPV4[..],
-        &[load(Network, 8, 2), Is(&[255, 1])],
-        &[load(Network, 12, 4), In(NODES)],
-        &[load(Transport, 0, 2), Is(&[8, ECHO_CODE])],
-        &[load(Transport, 8, 16), Is(&secret.echo)],
-        &[Constant(&ALL), Put(REVOKED, MEMORY), Constant(&ECHO_DONE)],
-        &[Write {
-            of: Transport,
-            offset: 8,
-            len: 16,
-            checksum: Some(2),
-        }],
-    ];
-    (Hook::In, rule.concat())
-}
-
-fn inet(secret: Option<&Secret>) -> Vec<Rule<'_>> {
-    use Expression::Is;
-    use Header::{Network, Transport};
-    // ICMPv6 neighbour solicitation, and its target address.
-    let solicited = [
-        &IPV6[..],
-        &[
-            load(Network, 6, 1),
-            Is(&[58]),
-            load(Transport, 0, 1),
-            Is(&[135]),
-        ],
-        &[load(Transport, 8, 16)],
-    ];
-    let address = |version: [Expression<'static>; 2], offset, len| {
-        [&version[..], &[load(Network, offset, len)]].concat()
-    };
-    [
-        silence(Hook::In, &address(IPV4, 16, 4), 0),
-        silence(Hook::Out, &address(IPV4, 12, 4), 0),
-        silence(Hook::In, &address(IPV6, 24, 16), 1),
-        silence(Hook::Out, &address(IPV6, 8, 16), 1),
-        silence(Hook::In, &solicited.concat(), 1),
-    ]
-    .into_iter()
-    .flatten()
-    .chain(secret.map(revoke_by_echo))
-    .collect()
-}
-
-/// Matches a unicast ARP request without a sender address that carries the secret in the target MAC field, which has no meaning
-/// there.
-fn revoke_by_probe(secret: &Secret) -> Rule<'_> {
-    use Expression::{Constant, Is, PacketType, Put};
-    use Header::Network;
-    let rule = vec![
-        PacketType,
-        Is(&[0]),
-        load(Network, 6, 2),
-        Is(&[0, 1]),
-        load(Network, 14, 10),
-        Is(&secret.probe),
-        Constant(&ALL),
-        Put(REVOKED, MEMORY),
-    ];
-    (Hook::In, rule)
-}
-
-fn arp(secret: Option<&Secret>) -> Vec<Rule<'_>> {
-    use Expression::{Constant, In, Is, Write};
-    use Header::Network;
-    // A reply to an unspecified address.
-    let answered = vec![
-        load(Network, 6, 2),
-        Is(&[0, 2]),
-        load(Network, 24, 4),
-        Is(&[0; 4]),
-        Constant(&ALL),
-        In(REVOKED),
-        Constant(&ARP_DONE),
-        Write {
-            of: Network,
-            offset: 24,
-            len: 4,
-            checksum: None,
-        },
-    ];
-    [
-        silence(Hook::In, &[load(Network, 24, 4)], 0),
-        silence(Hook::Out, &[load(Network, 14, 4)], 0),
-    ]
-    .into_iter()
-    .flatten()
-    .chain(secret.map(revoke_by_probe))
-    .chain([(Hook::Out, answered)])
-    .collect()
 }

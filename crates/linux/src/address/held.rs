@@ -1,23 +1,34 @@
 //! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. All calls block
 //! on the kernel.
+//!
+//! Whatever changes an address runs on one thread, in turn. Only [`Shared::extend`] runs beside it, and must not wait for rtnetlink,
+//! so the state is never locked during such a request.
 
 use std::io;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use ringwright_node::resource::{Lease, Renewal};
+use tokio::sync::{Notify, watch};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
-use tracing::info;
+use tracing::{info, warn};
 
+use super::announce::announce;
 use super::error::AddressError;
-use super::expiry::{Expiry, keep};
+use super::expiry::{Expiry, prolong};
+use super::filter;
 use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome, blocking};
 use super::order::leads;
 use super::owner::RevokedHosts;
 use super::place::is_network_or_broadcast;
+use super::reclaim::Reclaim;
 use super::spec::AddressSpec;
 use crate::interfaces::{Address, Carrier};
+
+/// Time for which an address that was removed may fail to be put back, as while its interface is created anew.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 /// One floating address.
 #[derive(Debug)]
@@ -25,20 +36,30 @@ pub(super) struct Shared {
     pub(super) spec: AddressSpec,
     pub(super) expiry: Expiry,
     pub(super) revoked_hosts: RevokedHosts,
+    /// The announcements that are due.
+    pub(super) reclaim: watch::Sender<Option<Reclaim>>,
+    /// Notified when the lifetime has to be renewed sooner than planned.
+    pub(super) shortened: Notify,
     state: Mutex<State>,
 }
 
 /// The mutable state of a floating address.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct State {
     /// The lease, at whose end the address must be gone; `None` if it has no end.
     pub(super) lease: Option<Lease<Instant>>,
     /// The place of the address while it is added, else `None`.
     pub(super) place: Option<Place>,
+    /// The packet filter knows of `lease`.
+    is_granted: bool,
+    /// The start has succeeded. Before that, the kernel removes an IPv6 address if it finds a duplicate.
+    pub(super) is_acquired: bool,
+    /// When the address was first found missing.
+    missing: Option<Instant>,
     /// The address was released or lost, and never comes back.
     over: bool,
-    pub(super) announcing: Option<AbortHandle>,
-    pub(super) keeping: Option<AbortHandle>,
+    /// The tasks that keep, announce and defend the address.
+    pub(super) tasks: Vec<AbortHandle>,
 }
 
 impl State {
@@ -46,7 +67,7 @@ impl State {
         self.lease.map(|lease| lease.until)
     }
 
-    fn extend(&mut self, until: Instant) {
+    fn set_until(&mut self, until: Instant) {
         if let Some(lease) = &mut self.lease {
             lease.until = until;
         }
@@ -69,15 +90,14 @@ impl Shared {
     ) -> Self {
         let state = State {
             lease,
-            place: None,
-            over: false,
-            announcing: None,
-            keeping: None,
+            ..State::default()
         };
         Self {
             spec,
             expiry,
             revoked_hosts,
+            reclaim: watch::Sender::new(None),
+            shortened: Notify::new(),
             state: Mutex::new(state),
         }
     }
@@ -86,6 +106,7 @@ impl Shared {
     pub(super) fn reopen(&self, lease: Option<Lease<Instant>>) -> bool {
         let mut state = self.lock();
         if !state.over {
+            state.is_granted &= state.lease.is_some();
             state.lease = lease;
         }
         !state.over
@@ -113,6 +134,24 @@ impl Shared {
             Ok(here && !shared.expiry.is_over(ip)?)
         });
         asked.await.unwrap_or(false)
+    }
+
+    /// Announces the address `count` times, for as long as it may.
+    pub(super) async fn announce(shared: &Arc<Self>, count: u32) -> Result<(), AddressError> {
+        let place = shared.lock().place.clone();
+        let Some(place) = place.filter(|_| count > 0) else {
+            return Ok(());
+        };
+        let (ip, interval) = (shared.spec.ip, shared.spec.announcements.interval);
+        let wanted = || Self::may_announce(shared.clone());
+        announce(ip, &place, count, interval, wanted).await
+    }
+
+    /// Begins a series of announcements, which doesn't cut short the last one.
+    pub(super) fn reclaim_at_once(&self) {
+        let new = Reclaim::at_once(Instant::now());
+        self.reclaim
+            .send_modify(|series| *series = Some(new.outlasting(*series)));
     }
 
     /// Returns true if the address was released or lost, or its lease has expired.
@@ -171,11 +210,8 @@ impl Shared {
     }
 
     pub(super) fn add(&self, place: Place, known: Presence) -> Result<(), AddressError> {
-        let mut state = self.lock();
-        if state.over {
-            return Err(AddressError::TooLate);
-        }
-        let added = self.expiry.add(&self.spec, &place, state.lease, known);
+        let until = self.grant()?;
+        let added = self.expiry.set(&self.spec, &place, until, known);
         match added {
             Ok(SetOutcome::Done) => {}
             Ok(SetOutcome::TooLate | SetOutcome::Gone) => return Err(AddressError::TooLate),
@@ -190,110 +226,192 @@ impl Shared {
         if known != Presence::Present {
             info!("{} is on {}", self.spec.ip, place.name);
         }
-        state.place = Some(place);
+        self.lock().place = Some(place);
         Ok(())
     }
 
-    pub(super) fn renew(&self, until: Instant) -> io::Result<Renewal> {
+    /// Tells the packet filter about the lease, and returns its end.
+    fn grant(&self) -> Result<Option<Instant>, AddressError> {
         let mut state = self.lock();
-        let now = Instant::now();
-        if state.over {
-            return Ok(Renewal::Lost);
+        if state.over || self.expiry.grant(self.spec.ip, state.lease)? != SetOutcome::Done {
+            return Err(AddressError::TooLate);
         }
-        let Some(last) = state.until() else {
-            return Ok(Renewal::Renewed);
+        state.is_granted = true;
+        Ok(state.until())
+    }
+
+    /// Extends a valid lease if that takes the packet filter at most. `None` leaves the answer to [`Self::renew`].
+    pub(super) fn extend(&self, until: Instant) -> io::Result<Option<Renewal>> {
+        let mut state = self.lock();
+        let is_valid = |last: &Instant| Instant::now() < *last;
+        let Some(last) = state.until().filter(is_valid) else {
+            return Ok(None);
         };
-        if last <= now {
-            self.remove(&mut state)?;
-            return Ok(Renewal::Lost);
+        if state.over || until < last || self.expiry == Expiry::Seconds {
+            return Ok(None);
         }
-        if until <= last {
-            return Ok(if until > now {
-                Renewal::Renewed
-            } else {
-                Renewal::TooLate
-            });
+        if state.is_granted && filter::renew(self.spec.ip, until)? != SetOutcome::Done {
+            return Ok(None);
         }
-        let Some(place) = state.place.clone() else {
-            state.extend(until);
-            return Ok(Renewal::Renewed);
+        // The process may have been stopped since the check, for longer than the last lease.
+        Ok(is_valid(&last).then(|| {
+            state.set_until(until);
+            Renewal::Renewed
+        }))
+    }
+
+    /// Moves the end of the lease to `until`, earlier or later.
+    pub(super) fn renew(&self, until: Instant) -> io::Result<Renewal> {
+        let (over, last) = {
+            let state = self.lock();
+            (state.over, state.until())
+        };
+        let last = match last {
+            _ if over => return Ok(Renewal::Lost),
+            None => return Ok(Renewal::Renewed),
+            Some(last) if last <= Instant::now() => return self.release().map(|()| Renewal::Lost),
+            Some(_) if until <= Instant::now() => return Ok(Renewal::TooLate),
+            Some(last) => last,
         };
         // `maintain` checks addresses with an exact lease.
-        if self.expiry == Expiry::Seconds && !self.check_position(&mut state)? {
+        if self.expiry == Expiry::Seconds && !self.check_position()? {
             return Ok(Renewal::Lost);
         }
-        let set = self.expiry.renew(&self.spec, &place, last, until)?;
-        // The process may have been stopped since the check, for longer than the last lease.
-        if Instant::now() >= last {
-            self.remove(&mut state)?;
-            return Ok(Renewal::Lost);
+        let place = {
+            let state = self.lock();
+            state.place.clone().filter(|_| state.is_granted)
+        };
+        let set = match &place {
+            Some(place) => self.expiry.renew(&self.spec, place, last, until),
+            None => Ok(SetOutcome::Done),
+        };
+        if until < last {
+            self.shortened.notify_one();
         }
-        match set {
+        match set? {
+            // The process may have been stopped since the check, for longer than the last lease.
+            _ if Instant::now() >= last => self.release().map(|()| Renewal::Lost),
             SetOutcome::Done => {
-                state.extend(until);
+                self.lock().set_until(until);
                 Ok(Renewal::Renewed)
             }
             SetOutcome::TooLate => Ok(Renewal::TooLate),
-            SetOutcome::Gone => {
-                self.remove(&mut state)?;
-                Ok(Renewal::Revoked)
-            }
+            SetOutcome::Gone => self.release().map(|()| Renewal::Revoked),
         }
     }
 
     /// Keeps the address in the kernel. Returns when to call this again, or `None` if the address is no longer held or its lease
     /// has no end.
     pub(super) fn maintain(&self) -> io::Result<Option<Instant>> {
-        let mut state = self.lock();
-        let (Some(until), Some(place), false) = (state.until(), state.place.clone(), state.over)
-        else {
+        let is_expired = self
+            .lock()
+            .until()
+            .is_some_and(|until| until <= Instant::now());
+        if is_expired {
+            return self.release().map(|()| None);
+        }
+        if !self.check_position()? {
+            return Ok(None);
+        }
+        let (until, place) = {
+            let state = self.lock();
+            (state.until(), state.place.clone())
+        };
+        let (Some(until), Some(place)) = (until, place) else {
             return Ok(None);
         };
-        if until <= Instant::now() {
-            return self.remove(&mut state).map(|()| None);
-        }
-        if !self.check_position(&mut state)? {
-            return Ok(None);
-        }
-        Ok(Some(keep(&self.spec, &place, until)?.min(until)))
+        // With long leases, the next renewal would be late to notice that the firewall was reloaded.
+        self.expiry.is_over(self.spec.ip)?;
+        Ok(Some(prolong(&self.spec, &place, until)?.min(until)))
     }
 
-    /// Checks that the address is still in its place, and moves it behind the host's own addresses. An address that was removed
-    /// by another program never comes back.
-    pub(super) fn check_position(&self, state: &mut State) -> io::Result<bool> {
-        let Some(place) = state.place.clone().filter(|_| !state.over) else {
-            return Ok(false);
+    /// Puts the address back if another program has removed it, and moves it behind the host's own addresses. Returns false if it
+    /// is lost.
+    pub(super) fn check_position(&self) -> io::Result<bool> {
+        let place = {
+            let state = self.lock();
+            match state.place.clone() {
+                Some(place) if !state.over => place,
+                _ => return Ok(!state.over),
+            }
         };
         let (ip, all) = (self.spec.ip, kernel::all_addresses()?);
-        let ours = find(&all, ip, &place);
-        state.over = ours.is_none();
-        if ours.is_some_and(|ours| leads(ours, &all)) {
-            kernel::remove(ip, place.link, place.prefix_len)?;
-            let back = self.expiry.add_again(&self.spec, &place, state.until())?;
-            state.over = back != SetOutcome::Done;
-            info!(
-                "{ip} moved behind the host's own addresses on {}",
-                place.name
-            );
-        }
-        Ok(!state.over)
+        let is_here = match find(&all, ip, &place) {
+            Some(ours) if leads(ours, &all) => {
+                kernel::remove(ip, place.link, place.prefix_len)?;
+                info!(
+                    "{ip} moves behind the host's own addresses on {}",
+                    place.name
+                );
+                self.add_again(&place)?
+            }
+            Some(_) => true,
+            // Another program wants it elsewhere.
+            None if all.iter().any(|address| address.ip == ip) => false,
+            None => self.put_back(place)?,
+        };
+        let mut state = self.lock();
+        (state.over, state.missing) = (!is_here, None);
+        Ok(is_here)
     }
 
-    fn remove(&self, state: &mut State) -> io::Result<()> {
-        state.over = true;
-        if let Some(task) = state.announcing.take() {
-            task.abort();
+    fn add_again(&self, place: &Place) -> io::Result<bool> {
+        let until = self.lock().until();
+        Ok(self.expiry.set(&self.spec, place, until, Presence::Free)? == SetOutcome::Done)
+    }
+
+    /// Adds an address that is missing, if a valid lease shows that no other node has it. Returns false if it is lost, and an error
+    /// while another attempt may help.
+    fn put_back(&self, place: Place) -> io::Result<bool> {
+        let (ip, now) = (self.spec.ip, Instant::now());
+        let (may, missing) = {
+            let mut state = self.lock();
+            let is_leased = state.until().is_some_and(|until| until > now);
+            (
+                state.is_acquired && is_leased,
+                *state.missing.get_or_insert(now),
+            )
+        };
+        if !may || now > missing + PATIENCE {
+            return Ok(false);
         }
-        if let Some(place) = state.place.take()
+        if self.expiry.is_over(ip)? {
+            return Err(io::Error::other("its lease was revoked"));
+        }
+        let links = kernel::interfaces()?.links;
+        let link = links.iter().find(|(_, link)| link.name == place.name);
+        let missing = || io::Error::other(AddressError::NoInterface(place.name.clone()));
+        let link = *link.ok_or_else(missing)?.0;
+        let place = Place { link, ..place };
+        if ip.is_ipv4() {
+            kernel::keep_secondaries(&place.name);
+        }
+        if !self.add_again(&place)? {
+            return Ok(false);
+        }
+        warn!(
+            "another program removed {ip} from {}: it is back",
+            place.name
+        );
+        self.lock().place = Some(place);
+        self.reclaim_at_once();
+        Ok(true)
+    }
+
+    /// Removes the address for good.
+    pub(super) fn release(&self) -> io::Result<()> {
+        let place = {
+            let mut state = self.lock();
+            state.over = true;
+            state.tasks.drain(..).for_each(|task| task.abort());
+            state.place.take()
+        };
+        if let Some(place) = place
             && kernel::remove(self.spec.ip, place.link, place.prefix_len)?
         {
             info!("{} is no longer on {}", self.spec.ip, place.name);
         }
         self.expiry.forget(&self.spec)
-    }
-
-    pub(super) fn release(&self) -> io::Result<()> {
-        self.remove(&mut self.lock())
     }
 }
 

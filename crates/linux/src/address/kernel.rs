@@ -14,7 +14,6 @@ use rtnetlink::packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteScope, RouteType,
 };
 use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 use tracing::warn;
 
@@ -23,8 +22,10 @@ use super::lifetime::{expires_in_time, seconds};
 use super::route::Route;
 use super::spec::AddressSpec;
 use crate::follow;
-use crate::interfaces::{Address, Interfaces};
+pub(crate) use crate::follow::{all_addresses, interfaces};
+use crate::interfaces::Address;
 use crate::netlink::Netlink;
+use crate::worker::ADDRESSES;
 
 pub use crate::interfaces::PROTOCOL;
 
@@ -66,12 +67,11 @@ pub(crate) enum SetOutcome {
     Gone,
 }
 
-/// Runs a blocking call on tokio's blocking threads.
+/// Runs a blocking call on the thread for addresses.
 pub(super) async fn blocking<T: Send + 'static>(
     call: impl FnOnce() -> Result<T, AddressError> + Send + 'static,
 ) -> Result<T, AddressError> {
-    let done = spawn_blocking(call).await;
-    done.map_err(|error| AddressError::Kernel(io::Error::other(error)))?
+    ADDRESSES.run(call).await
 }
 
 fn family(ip: IpAddr) -> AddressFamily {
@@ -79,33 +79,6 @@ fn family(ip: IpAddr) -> AddressFamily {
         IpAddr::V4(_) => AddressFamily::Inet,
         IpAddr::V6(_) => AddressFamily::Inet6,
     }
-}
-
-/// Reads the current interfaces and addresses.
-pub(crate) fn interfaces() -> io::Result<Interfaces> {
-    let netlink = Netlink::open()?;
-    let links = RouteNetlinkMessage::GetLink(LinkMessage::default());
-    let links = netlink.dump(links, |entry| match entry {
-        RouteNetlinkMessage::NewLink(message) => Some(follow::link(&message)),
-        _ => None,
-    })?;
-    Ok(Interfaces {
-        links: links.into_iter().collect(),
-        addresses: addresses(&netlink)?,
-    })
-}
-
-/// Reads all current addresses, in the kernel's order.
-pub(crate) fn all_addresses() -> io::Result<Vec<Address>> {
-    addresses(&Netlink::open()?)
-}
-
-fn addresses(netlink: &Netlink) -> io::Result<Vec<Address>> {
-    let all = RouteNetlinkMessage::GetAddress(AddressMessage::default());
-    netlink.dump(all, |entry| match entry {
-        RouteNetlinkMessage::NewAddress(message) => follow::address(&message),
-        _ => None,
-    })
 }
 
 /// Reads all entries for this IP, regardless of which program added them.

@@ -3,24 +3,22 @@
 use std::future::ready;
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use ringwright_node::resource::{Lease, Renewal};
-use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 
-use super::announce::announce;
+use super::defend::defend;
 use super::error::AddressError;
 use super::expiry::Expiry;
 use super::held::{Shared, find};
+use super::keep::keep;
 use super::kernel::{Place, Presence, blocking};
 use super::owner::{RevokedHosts, probe, probe_held};
+use super::reclaim::Reclaim;
 use super::spec::AddressSpec;
 use crate::follow;
-
-/// Delay before retrying after the kernel refused to extend an address; allows for several attempts within the lifetime.
-const RETRY_DELAY: Duration = Duration::from_millis(200);
+use crate::worker::{ADDRESSES, LEASES};
 
 /// A floating address that the kernel holds no longer than its lease allows.
 ///
@@ -113,17 +111,27 @@ impl AddressLease {
         let shared = self.shared.clone();
         let there = place.clone();
         blocking(move || shared.add(there, found)).await?;
-        self.keep();
+        // These are left if the address was acquired before.
+        self.shared
+            .lock()
+            .tasks
+            .drain(..)
+            .for_each(|task| task.abort());
+        if self.shared.expiry == Expiry::Exact {
+            self.spawn(keep(self.shared.clone()));
+        }
         if ip.is_ipv6() && !asks {
             self.wait_for_duplicate_detection(&place, deadline).await?;
         }
-        self.announce(&place).await?;
+        self.announce().await?;
         // For an inherited address, probe only after announcing it, because clients are waiting. No other host had it until now, or
         // the last holder would have noticed the conflict too.
         if asks && inherited {
             let may = || Shared::may_announce(self.shared.clone());
             probe(ip, &place, probes, &self.shared.revoked_hosts, may).await?;
         }
+        self.shared.lock().is_acquired = true;
+        self.spawn(defend(self.shared.clone()));
         Ok(())
     }
 
@@ -155,52 +163,20 @@ impl AddressLease {
         }
     }
 
-    /// Maintains an exact lease until it expires, then removes the address. The kernel does whatever this task fails to do in
-    /// time.
-    fn keep(&self) {
-        if self.shared.expiry == Expiry::Seconds {
-            return;
-        }
-        let shared = self.shared.clone();
-        let task = tokio::spawn(async move {
-            loop {
-                let again = shared.clone();
-                let next = blocking(move || again.maintain().map_err(AddressError::from)).await;
-                let next = match next {
-                    Ok(Some(next)) => next,
-                    Ok(None) => break,
-                    Err(error) => {
-                        warn!("cannot maintain {}: {error}", shared.spec.ip);
-                        Instant::now() + RETRY_DELAY
-                    }
-                };
-                sleep_until(next).await;
-            }
-        });
-        let before = self.shared.lock().keeping.replace(task.abort_handle());
-        if let Some(before) = before {
-            before.abort();
-        }
+    /// Runs a task until the address is released.
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        let task = tokio::spawn(task).abort_handle();
+        self.shared.lock().tasks.push(task);
     }
 
-    async fn announce(&self, place: &Place) -> Result<(), AddressError> {
-        let spec = &self.shared.spec;
-        let shared = self.shared.clone();
-        let wanted = move || Shared::may_announce(shared.clone());
-        let first = announce(
-            spec.ip,
-            place,
-            1,
-            spec.announcements.interval,
-            wanted.clone(),
-        );
-        first.await?;
+    async fn announce(&self) -> Result<(), AddressError> {
+        Shared::announce(&self.shared, 1).await?;
+        let (spec, shared) = (&self.shared.spec, self.shared.clone());
         let count = spec.announcements.count.saturating_sub(1);
         let (ip, interval) = (spec.ip, spec.announcements.interval);
-        let place = place.clone();
         let rest = async move {
-            tokio::time::sleep(interval).await;
-            announce(ip, &place, count, interval, wanted).await
+            sleep(interval).await;
+            Shared::announce(&shared, count).await
         };
         if count == 0 {
             return Ok(());
@@ -208,13 +184,22 @@ impl AddressLease {
         if !spec.background {
             return rest.await;
         }
-        let task = tokio::spawn(async move {
+        self.spawn(async move {
             if let Err(error) = rest.await {
                 warn!("cannot announce {ip}: {error}");
             }
         });
-        self.shared.lock().announcing = Some(task.abort_handle());
         Ok(())
+    }
+
+    /// Replaces the announcements that are due.
+    pub(super) fn reclaim(&self, series: Reclaim) {
+        self.shared.reclaim.send_replace(Some(series));
+    }
+
+    /// Announces the address at once, then as long as was planned.
+    pub(super) fn reclaim_at_once(&self) {
+        self.shared.reclaim_at_once();
     }
 
     /// Returns true if this process believes that it holds the address.
@@ -225,14 +210,7 @@ impl AddressLease {
 
     /// Announces the address again, `count` times, if it is held.
     pub async fn announce_again(&self, count: u32) -> Result<(), AddressError> {
-        let place = self.shared.lock().place.clone();
-        let Some(place) = place.filter(|_| count > 0) else {
-            return Ok(());
-        };
-        let shared = self.shared.clone();
-        let spec = &self.shared.spec;
-        let wanted = move || Shared::may_announce(shared.clone());
-        announce(spec.ip, &place, count, spec.announcements.interval, wanted).await
+        Shared::announce(&self.shared, count).await
     }
 
     /// Fails with [`AddressError::Duplicate`] if another host on the network also has the address. Both keep it: neither can tell
@@ -246,15 +224,21 @@ impl AddressLease {
         probe_held(ip, &place, revoked_hosts, may).await
     }
 
-    /// Extends the lease until `until`, counted from the last evidence of a live quorate ring. Even if the call is delayed, the
-    /// address is never held longer than that, and an address that is gone is never brought back.
+    /// Moves the end of the lease to `until`, later or earlier, counted from the last evidence of a live quorate ring. Even if the
+    /// call is delayed, the address is never held longer than that, and one whose lease has expired is never brought back.
     ///
     /// With [`Expiry::Seconds`] there is one exception, as the kernel has no request that means "only if it exists". A process
     /// that is stopped between reading the clock and the system call until the lease has expired adds the address when it
     /// resumes, and removes it immediately afterwards.
     pub async fn renew(&self, until: Instant) -> Renewal {
         let shared = self.shared.clone();
-        let renewed = blocking(move || shared.renew(until).map_err(AddressError::from)).await;
+        let renewed =
+            if let Some(extended) = LEASES.run(move || shared.extend(until)).await.transpose() {
+                extended
+            } else {
+                let shared = self.shared.clone();
+                ADDRESSES.run(move || shared.renew(until)).await
+            };
         renewed.unwrap_or_else(|error| {
             warn!("cannot renew {}: {error}", self.shared.spec.ip);
             Renewal::Failed
@@ -266,23 +250,15 @@ impl AddressLease {
         self.shared.lock().until()
     }
 
-    /// Moves the address behind the host's own addresses on its interface, if it comes before them. Blocks.
-    pub(super) fn move_behind_own(&self) -> io::Result<()> {
-        let mut state = self.shared.lock();
-        self.shared.check_position(&mut state)?;
-        Ok(())
-    }
-
-    /// Calls `look` while this address is guaranteed not to be moved.
-    pub(super) fn with_lock<T>(&self, look: impl FnOnce() -> T) -> T {
-        let _state = self.shared.lock();
-        look()
+    /// Puts the address in its place, and returns that if it is held. Blocks.
+    pub(super) fn check_position(&self) -> io::Result<Option<Place>> {
+        let is_held = self.shared.check_position()? && self.is_held();
+        Ok(self.shared.lock().place.clone().filter(|_| is_held))
     }
 
     /// Releases the address, even if it isn't held. It can't be renewed afterwards.
     pub async fn release(&self) -> io::Result<()> {
         let shared = self.shared.clone();
-        let released = spawn_blocking(move || shared.release());
-        released.await.map_err(io::Error::other)?
+        ADDRESSES.run(move || shared.release()).await
     }
 }

@@ -5,10 +5,12 @@
 
 mod announce;
 mod arp;
+mod defend;
 mod error;
 mod expiry;
 mod filter;
 mod held;
+mod keep;
 mod kernel;
 mod lease;
 mod lifetime;
@@ -17,9 +19,11 @@ mod order;
 mod owner;
 mod packet;
 mod place;
+mod reclaim;
 mod resource;
 mod revoke;
 mod route;
+mod rules;
 mod spec;
 
 pub use arp::Mac;
@@ -30,5 +34,5 @@ pub use kernel::PROTOCOL;
 pub use lease::AddressLease;
 pub use lifetime::{KERNEL_SLACK, LEASE_MIN};
 pub use resource::AddressExecutor;
-pub(crate) use revoke::{Secret, revoke};
+pub(crate) use revoke::{Words, revoke};
 pub use spec::{AddressSpec, Broadcast, Frames, SpecError};

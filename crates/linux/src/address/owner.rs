@@ -12,12 +12,14 @@ use tokio::time::{Instant, timeout_at};
 use tracing::debug;
 
 use super::announce::raw;
-use super::arp::{Arp, Mac};
+use super::arp::{Arp, Mac, SENDER_IP};
 use super::error::AddressError;
 use super::kernel::Place;
 use super::neighbour;
-use super::packet::{ArpSocket, Hardware, macs};
+use super::packet::{ArpReceiver, Hardware, PacketSocket, macs};
 use super::spec::Frames;
+use crate::bpf::{Field, receive_only};
+use crate::worker::ADDRESSES;
 
 /// The longest neighbour discovery message of interest, in bytes.
 const MESSAGE_BYTES: usize = 128;
@@ -56,58 +58,94 @@ struct Claim {
     answers: bool,
 }
 
-/// The sockets used to probe for owners and receive their answers.
-enum Network {
-    V4(Ipv4Addr, ArpSocket),
-    V6(Ipv6Addr, ArpSocket, UdpSocket),
+enum Receiver {
+    V4(Ipv4Addr, ArpReceiver),
+    V6(Ipv6Addr, UdpSocket),
 }
 
-impl Network {
-    async fn open(ip: IpAddr, hardware: Hardware, link: &str) -> io::Result<Self> {
-        let ip = match ip {
-            IpAddr::V4(ip) => return Ok(Self::V4(ip, ArpSocket::open(hardware).await?)),
-            IpAddr::V6(ip) => ip,
+/// Receives other hosts' claims to an address.
+pub(super) struct Claims {
+    receiver: Receiver,
+    ip: IpAddr,
+    link: String,
+    hardware: Hardware,
+    /// Another interface of this host may be on the same network and answer for it.
+    own: Vec<Mac>,
+}
+
+impl Claims {
+    /// Listens for hosts that use the address. Returns `None` on an interface that isn't Ethernet.
+    pub(super) async fn open(ip: IpAddr, place: &Place) -> io::Result<Option<Self>> {
+        Self::open_for(ip, place, false).await
+    }
+
+    /// With `probes`, a host that probes for an IPv4 address claims it too.
+    async fn open_for(ip: IpAddr, place: &Place, probes: bool) -> io::Result<Option<Self>> {
+        let Some(hardware) = Hardware::look_up(&place.name).await? else {
+            return Ok(None);
         };
-        let receiver = neighbour::open()?;
-        receiver.bind_device(Some(link.as_bytes()))?;
-        // tokio doesn't support raw sockets, but only uses `recv` of a UDP socket here, which works for both.
-        let receiver = UdpSocket::from_std(OwnedFd::from(receiver).into())?;
-        Ok(Self::V6(ip, ArpSocket::send_only(&hardware)?, receiver))
+        let receiver = match ip {
+            IpAddr::V4(ip) => {
+                let sender = [(Field::Word(SENDER_IP), ip.to_bits())];
+                let fields: &[_] = if probes { &[] } else { &sender };
+                Receiver::V4(ip, ArpReceiver::open(place.link, fields)?)
+            }
+            IpAddr::V6(ip) => {
+                let [.., a, b, c, d] = ip.octets();
+                let socket = neighbour::open()?;
+                let fields = [
+                    (Field::Byte(0), neighbour::ADVERTISEMENT.into()),
+                    (Field::Word(20), u32::from_be_bytes([a, b, c, d])),
+                ];
+                receive_only(&socket, &fields)?;
+                socket.bind_device(Some(place.name.as_bytes()))?;
+                // tokio doesn't support raw sockets, but only uses `recv` of a UDP socket here, which works for both.
+                Receiver::V6(ip, UdpSocket::from_std(OwnedFd::from(socket).into())?)
+            }
+        };
+        Ok(Some(Self {
+            receiver,
+            ip,
+            link: place.name.clone(),
+            hardware,
+            own: ADDRESSES.run(macs).await?,
+        }))
     }
 
-    async fn ask(&self, mac: Mac) -> io::Result<()> {
-        match self {
-            Self::V4(ip, socket) => socket.send(&Arp::probe(mac, *ip)).await,
-            Self::V6(ip, sender, _) => sender.send_frame(&neighbour::solicitation(mac, *ip)).await,
-        }
+    /// Waits for another host's claim, and describes it. Cancel safe.
+    pub(super) async fn next_owner(&self) -> io::Result<AddressError> {
+        self.next().await.map(|claim| self.duplicate(&claim))
     }
 
-    /// Receives the next claim to the address, including this host's own. Cancel safe.
-    async fn next_claim(&self, mac: Mac) -> io::Result<Claim> {
+    fn duplicate(&self, claim: &Claim) -> AddressError {
+        let (ip, link, mac) = (self.ip, self.link.clone(), claim.mac);
+        AddressError::Duplicate { ip, link, mac }
+    }
+
+    async fn next(&self) -> io::Result<Claim> {
+        let is_foreign = |claim: &Claim| !claim.mac.is_some_and(|mac| self.own.contains(&mac));
         loop {
-            match self {
-                Self::V4(ip, socket) => {
-                    let arp = socket.receive().await?;
-                    if let Some(rival) = arp.rival(*ip) {
-                        return Ok(Claim {
-                            mac: Some(rival),
-                            answers: arp.owner(mac, *ip, [0; 4]).is_some(),
-                        });
-                    }
-                }
-                Self::V6(ip, _, receiver) => {
-                    let mut message = [0; MESSAGE_BYTES];
-                    let length = receiver.recv(&mut message).await?;
-                    let message = message.get(..length).unwrap_or_default();
-                    if let Some(mac) = neighbour::owner(message, *ip) {
-                        return Ok(Claim {
-                            mac,
-                            answers: false,
-                        });
-                    }
-                }
+            if let Some(claim) = self.receive().await?.filter(is_foreign) {
+                return Ok(claim);
             }
         }
+    }
+
+    async fn receive(&self) -> io::Result<Option<Claim>> {
+        Ok(match &self.receiver {
+            Receiver::V4(ip, socket) => {
+                let arp = socket.receive().await?;
+                let answers = arp.owner(self.hardware.mac, *ip, [0; 4]).is_some();
+                arp.rival(*ip).map(Some).map(|mac| Claim { mac, answers })
+            }
+            Receiver::V6(ip, socket) => {
+                let mut message = [0; MESSAGE_BYTES];
+                let length = socket.recv(&mut message).await?;
+                let message = message.get(..length).unwrap_or_default();
+                let answers = false;
+                neighbour::owner(message, *ip).map(|mac| Claim { mac, answers })
+            }
+        })
     }
 }
 
@@ -153,32 +191,33 @@ async fn find<F: Future<Output = bool>>(
     conflicts: impl Fn(&Claim) -> bool,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let Some(hardware) = Hardware::look_up(&place.name)?.filter(|_| probes.count > 0) else {
+    if probes.count == 0 {
+        return Ok(());
+    }
+    let Some(claims) = Claims::open_for(ip, place, true).await.map_err(raw)? else {
         return Ok(());
     };
-    // Another interface of this host may be on the same network and answer for it.
-    let own = macs()?;
-    let network = Network::open(ip, hardware, &place.name)
-        .await
-        .map_err(raw)?;
+    let (sender, mac) = (
+        PacketSocket::sender(&claims.hardware).map_err(raw)?,
+        claims.hardware.mac,
+    );
     for _ in 0..probes.count {
         if !may().await {
             break;
         }
-        if let Err(error) = network.ask(hardware.mac).await {
+        let sent = match ip {
+            IpAddr::V4(ip) => sender.send(&Arp::probe(mac, ip)).await,
+            IpAddr::V6(ip) => sender.send_frame(&neighbour::solicitation(mac, ip)).await,
+        };
+        if let Err(error) = sent {
             // The interface has no carrier or was just brought up, so no reachable host has the address.
             debug!("cannot probe for {ip} on {}: {error}", place.name);
         }
         let next = Instant::now() + probes.interval;
-        while let Ok(received) = timeout_at(next, network.next_claim(hardware.mac)).await {
-            let claim = match received {
-                Ok(claim) => claim,
-                Err(error) if error.raw_os_error() == Some(nix::libc::ENETDOWN) => continue,
-                Err(error) => return Err(error.into()),
-            };
-            if !claim.mac.is_some_and(|mac| own.contains(&mac)) && conflicts(&claim) {
-                let (link, mac) = (place.name.clone(), claim.mac);
-                return Err(AddressError::Duplicate { ip, link, mac });
+        while let Ok(claim) = timeout_at(next, claims.next()).await {
+            let claim = claim?;
+            if conflicts(&claim) {
+                return Err(claims.duplicate(&claim));
             }
         }
     }

@@ -8,9 +8,10 @@ use nix::sys::socket::{LinkAddr, bind};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
 
 use super::arp::{Arp, BROADCAST, ETHERTYPE, FRAME_BYTES, Mac};
+use crate::bpf::{Field, receive_only};
+use crate::worker::ADDRESSES;
 
 /// The hardware type of Ethernet and compatible links.
 const ARPHRD_ETHER: u16 = 1;
@@ -25,7 +26,12 @@ pub(crate) struct Hardware {
 
 impl Hardware {
     /// Returns the address of the interface `link`; `None` if it has none or isn't Ethernet, where no announcements are needed.
-    pub(crate) fn look_up(link: &str) -> io::Result<Option<Self>> {
+    pub(crate) async fn look_up(link: &str) -> io::Result<Option<Self>> {
+        let link = link.to_owned();
+        ADDRESSES.run(move || Self::find(&link)).await
+    }
+
+    fn find(link: &str) -> io::Result<Option<Self>> {
         let addresses = getifaddrs()?.filter(|entry| entry.interface_name == link);
         let mut addresses = addresses.filter_map(|entry| entry.address?.as_link_addr().copied());
         Ok(addresses.find_map(|address| {
@@ -53,10 +59,36 @@ pub(crate) fn checksum(bytes: &[u8]) -> u16 {
     !u16::try_from((folded & 0xffff) + (folded >> 16)).unwrap_or(0)
 }
 
-/// A packet socket that receives ARP on one interface.
-///
-/// The kernel waits for all CPUs, some 10 ms, before such a socket is limited to one interface, and again before it is closed.
-pub(crate) struct ArpSocket {
+/// Receives the ARP frames that arrive on one interface.
+pub(crate) struct ArpReceiver(PacketSocket);
+
+impl ArpReceiver {
+    /// Opens a socket for frames with these fields; needs `CAP_NET_RAW`.
+    pub(crate) fn open(link: u32, fields: &[(Field, u32)]) -> io::Result<Self> {
+        let protocol = Protocol::from(i32::from(ETHERTYPE.to_be()));
+        let mut socket = Socket::new(Domain::PACKET, Type::RAW, Some(protocol))?;
+        socket.set_nonblocking(true)?;
+        // Binding it to the interface would wait for all CPUs.
+        receive_only(&socket, &[&[(Field::Interface, link)], fields].concat())?;
+        // Discard what arrived before the filter.
+        while socket.read(&mut [0; FRAME_BYTES]).is_ok() {}
+        PacketSocket::new(socket).map(Self)
+    }
+
+    /// Receives the next frame. Cancel safe.
+    pub(crate) async fn receive(&self) -> io::Result<Arp> {
+        loop {
+            let mut frame = [0; FRAME_BYTES];
+            let length = self.0.socket.recv(&mut frame).await?;
+            if let Some(arp) = frame.get(..length).and_then(Arp::decode) {
+                return Ok(arp);
+            }
+        }
+    }
+}
+
+/// A socket for whole frames. The kernel waits for all CPUs, some 10 ms, before it closes one.
+pub(crate) struct PacketSocket {
     /// tokio and std don't support packet sockets, but only use `recv` and `send` of a connected UDP socket here, which work for
     /// both.
     socket: UdpSocket,
@@ -64,22 +96,13 @@ pub(crate) struct ArpSocket {
     _last: CloseInBackground,
 }
 
-impl ArpSocket {
-    /// Opens a socket; needs `CAP_NET_RAW`.
-    pub(crate) async fn open(hardware: Hardware) -> io::Result<Self> {
-        let opened = spawn_blocking(move || {
-            let protocol = Protocol::from(i32::from(ETHERTYPE.to_be()));
-            let mut socket = bound(&hardware, Some(protocol))?;
-            // Discard what other interfaces received before the bind.
-            while socket.read(&mut [0; FRAME_BYTES]).is_ok() {}
-            Self::new(socket)
-        });
-        opened.await.map_err(io::Error::other)?
-    }
-
-    /// Opens a socket that receives nothing, which takes no time.
-    pub(crate) fn send_only(hardware: &Hardware) -> io::Result<Self> {
-        Self::new(bound(hardware, None)?)
+impl PacketSocket {
+    /// Opens a socket that sends on an interface, and receives nothing; needs `CAP_NET_RAW`.
+    pub(crate) fn sender(hardware: &Hardware) -> io::Result<Self> {
+        let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
+        socket.set_nonblocking(true)?;
+        bind(socket.as_raw_fd(), &hardware.address)?;
+        Self::new(socket)
     }
 
     fn new(socket: Socket) -> io::Result<Self> {
@@ -114,24 +137,6 @@ impl ArpSocket {
         self.socket.send(frame).await?;
         Ok(())
     }
-
-    /// Receives the next ARP frame, including our own. Cancel safe.
-    pub(crate) async fn receive(&self) -> io::Result<Arp> {
-        loop {
-            let mut frame = [0; FRAME_BYTES];
-            let length = self.socket.recv(&mut frame).await?;
-            if let Some(arp) = frame.get(..length).and_then(Arp::decode) {
-                return Ok(arp);
-            }
-        }
-    }
-}
-
-fn bound(hardware: &Hardware, protocol: Option<Protocol>) -> io::Result<Socket> {
-    let socket = Socket::new(Domain::PACKET, Type::RAW, protocol)?;
-    socket.set_nonblocking(true)?;
-    bind(socket.as_raw_fd(), &hardware.address)?;
-    Ok(socket)
 }
 
 /// Closes a file descriptor on a blocking thread, where nothing waits for it.

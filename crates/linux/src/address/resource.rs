@@ -1,19 +1,22 @@
 //! The operations of `ocf:heartbeat:IPaddr2` for addresses that ringwright holds itself. They return the same exit codes as the
 //! script for the same parameters wherever that makes sense (`docs/RESOURCES.md` lists the exceptions).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use ringwright_node::NodeId;
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
+use super::arp::Mac;
 use super::error::AddressError;
 use super::expiry::Expiry;
 use super::held::remove_ours;
 use super::kernel::{self, PROTOCOL, Place, blocking};
 use super::lease::AddressLease;
 use super::owner::RevokedHosts;
+use super::reclaim::Reclaim;
 use super::spec::{AddressSpec, SpecError};
 
 /// The agent's description, as printed by the script's `meta-data`.
@@ -25,7 +28,16 @@ pub struct AddressExecutor {
     expiry: Expiry,
     leases: Mutex<BTreeMap<String, AddressLease>>,
     /// Hosts whose leases were revoked.
-    pub(crate) revoked_hosts: RevokedHosts,
+    revoked_hosts: RevokedHosts,
+    nodes: Mutex<Nodes>,
+}
+
+/// The nodes that may claim addresses.
+#[derive(Debug, Default)]
+struct Nodes {
+    members: BTreeSet<NodeId>,
+    /// Former members whose hosts aren't known to have released their addresses.
+    away: BTreeSet<NodeId>,
 }
 
 impl AddressExecutor {
@@ -44,6 +56,32 @@ impl AddressExecutor {
 
     fn lease(&self, resource: &str) -> Option<AddressLease> {
         self.leases().get(resource).cloned()
+    }
+
+    fn nodes(&self) -> MutexGuard<'_, Nodes> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Announces all addresses again if a node has joined; see [`ringwright::Executor::set_members`].
+    pub fn set_members(&self, members: &[NodeId]) {
+        let mut nodes = self.nodes();
+        let before = std::mem::replace(&mut nodes.members, members.iter().copied().collect());
+        let has_grown = !nodes.members.is_subset(&before);
+        nodes.away.extend(before);
+        nodes.away.retain(|node| !members.contains(node));
+        for lease in self.leases().values().filter(|_| has_grown) {
+            if nodes.away.is_empty() {
+                lease.reclaim(Reclaim::at_once(Instant::now()));
+            } else {
+                lease.reclaim_at_once();
+            }
+        }
+    }
+
+    /// Records that the host of a node, with this MAC, has released its addresses.
+    pub(crate) fn on_revoked(&self, node: NodeId, mac: Mac) {
+        self.nodes().away.remove(&node);
+        self.revoked_hosts.add(mac);
     }
 
     /// Carries out one operation on an address, within the action's timeout; see [`ringwright::Executor::execute`].
@@ -120,7 +158,12 @@ impl AddressExecutor {
         let ip = lease.spec().ip;
         self.leases().insert(action.resource.clone(), lease.clone());
         match lease.acquire(Instant::now() + action.timeout).await {
-            Ok(()) => Outcome::done(ExitCode::Ok),
+            Ok(()) => {
+                if !self.nodes().away.is_empty() {
+                    lease.reclaim(Reclaim::during_absence(Instant::now()));
+                }
+                Outcome::done(ExitCode::Ok)
+            }
             Err(error) => {
                 self.leases().remove(&action.resource);
                 if matches!(error, AddressError::TooLate) {
@@ -172,14 +215,10 @@ impl AddressExecutor {
         let refresh = spec.refresh;
         let known = self.lease(&action.resource);
         let sure = spec.prefix_len.is_some();
-        let remembered = known.as_ref().is_some_and(AddressLease::is_held);
         let (expiry, lease) = (self.expiry, known.clone());
-        let looked = blocking(move || match lease {
-            Some(lease) => {
-                lease.move_behind_own()?;
-                lease.with_lock(|| look(&spec, expiry, remembered))
-            }
-            None => look(&spec, expiry, remembered),
+        let looked = blocking(move || {
+            let held = lease.map_or(Ok(None), |lease| lease.check_position());
+            look(&spec, expiry, held.ok().flatten())
         });
         match looked.await {
             Err(AddressError::TooLate) if action.is_probe() => Outcome::done(ExitCode::NotRunning),
@@ -226,11 +265,12 @@ fn is_on_several_nodes(action: &Action) -> bool {
     values.any(|value| value.parse::<u32>().is_ok_and(|max| max > 1))
 }
 
-/// Checks that the address is in its place, was added by ringwright and isn't silenced. `remembered` means that this process
-/// added it, if it exists.
-fn look(spec: &AddressSpec, expiry: Expiry, remembered: bool) -> Result<Outcome, AddressError> {
+/// Checks that the address is in its place, was added by ringwright and isn't silenced. `held` is where this process has
+/// added it; the routes that led there may be gone for a moment.
+fn look(spec: &AddressSpec, expiry: Expiry, held: Option<Place>) -> Result<Outcome, AddressError> {
     let table = kernel::interfaces()?;
-    let place = Place::find(spec, &table)?;
+    let remembered = held.is_some();
+    let place = held.map_or_else(|| Place::find(spec, &table), Ok)?;
     let mut reason = String::new();
     for address in table.addresses.iter().filter(|a| a.ip == spec.ip) {
         // Another interface may have joined the same network since: the address stays where it is.

@@ -1,111 +1,125 @@
 //! Revokes all leases of another host. The host's kernel does this by itself, whatever state the host's process is in.
 //!
-//! It takes two requests that every kernel answers: an ARP probe for the host's own address, and an echo request to it. Both
-//! carry a secret that the members have agreed on. The other host's packet filter rules ([`super::filter`]) revoke the leases
-//! before they let the request pass, and write a confirmation into the answer. That proves the revocation, as a kernel without
-//! the rules sends a plain answer. Both requests must come from the same network, and neither can be sent without `CAP_NET_RAW`.
+//! It takes two requests that every kernel answers: an ARP probe for the host's own address, and an echo request to it. Each
+//! carries a word of that host's ticket. Its packet filter rules ([`super::rules`]) revoke the leases before they let the request
+//! pass, and write another word of the ticket into the answer. That proves the revocation: no other host has seen it before. Both
+//! requests must come from the same network, and neither can be sent without `CAP_NET_RAW`.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use ringwright_node::manager::ClusterSecret;
+use ringwright_node::manager::Ticket;
+use sha2::{Digest, Sha512};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{sleep, timeout};
 
-use super::arp::{Arp, Mac};
+use super::arp::{Arp, Mac, SENDER_IP};
 use super::kernel::{self, Place, blocking};
-use super::packet::{ArpSocket, Hardware, checksum};
+use super::packet::{ArpReceiver, Hardware, PacketSocket, checksum};
 use super::spec::AddressSpec;
+use crate::bpf::Field;
 
-/// The code of an echo request with the secret. Kernels answer requests with any code, but unprivileged processes can only send
+/// The code of an echo request with a word. Kernels answer requests with any code, but unprivileged processes can only send
 /// code 0.
 pub(super) const ECHO_CODE: u8 = b'r';
-/// The confirmation in the answer to a probe: its target address.
-pub(super) const ARP_DONE: [u8; 4] = *b"gone";
-/// The confirmation in the answer to an echo request, after its header.
-pub(super) const ECHO_DONE: [u8; 16] = *b"ringwright: gone";
 
-/// Time to wait for an answer before the host is asked again.
-const AGAIN: Duration = Duration::from_millis(20);
+/// Time to wait for an answer before the host is asked again. It doubles up to the second value; a late answer still counts.
+const AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(160)];
 
-/// The secret with which members revoke each other's leases, as encoded in the requests.
+/// What stands for a ticket in requests, answers and rules. No word reveals another, of this ticket or any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Secret {
-    /// In a probe: the sender's address, which is unspecified, and the target's MAC, which receivers ignore.
-    pub(super) probe: [u8; 10],
-    /// In an echo request, after its header.
+pub(crate) struct Words {
+    /// Names the ticket in the packet filter; never zero.
+    pub(super) label: [u8; 4],
+    /// The target MAC of a probe, and the target address of its answer, which is never unspecified.
+    pub(super) probe: [u8; 6],
+    pub(super) probe_proof: [u8; 4],
+    /// What follows the header of an echo request, and of its answer.
     pub(super) echo: [u8; 16],
+    pub(super) echo_proof: [u8; 16],
 }
 
-impl Secret {
-    /// Returns `None` if the members have no secret.
-    pub(crate) fn new(word: ClusterSecret) -> Option<Self> {
-        let mut secret = Self {
-            probe: [0; 10],
-            echo: [0; 16],
+impl Words {
+    pub(crate) fn new(ticket: Ticket) -> Self {
+        let [low, high] = ticket.secret;
+        let digest = Sha512::digest([low, high, ticket.serial].map(u64::to_le_bytes).concat());
+        let mut words = Self {
+            label: std::array::from_fn(|at| digest[at]),
+            probe: std::array::from_fn(|at| digest[4 + at]),
+            probe_proof: std::array::from_fn(|at| digest[10 + at]),
+            echo: std::array::from_fn(|at| digest[14 + at]),
+            echo_proof: std::array::from_fn(|at| digest[30 + at]),
         };
-        for (bytes, half) in secret.echo.chunks_mut(8).zip(word) {
-            bytes.copy_from_slice(&half.to_le_bytes());
-        }
-        secret.probe[4..].copy_from_slice(&secret.echo[..6]);
-        (word != ClusterSecret::default()).then_some(secret)
+        words.label[0] |= 1;
+        words.probe_proof[3] |= 1;
+        words
     }
 }
 
-/// Revokes the leases of `host`. Returns its MAC once that is confirmed, or an error if the host can't be asked at all. Cancel
-/// safe.
+/// Revokes the leases of `host`. Returns its MAC once that is proven, or an error if the host can't be asked at all. Cancel safe.
 ///
-/// `nodes` are the addresses of all nodes; the host only obeys those. The secret isn't sent to a host that doesn't answer plain
-/// requests: it might receive the secret while its answer is lost, and no host could take over before its leases expire.
-pub(crate) async fn revoke(
-    host: Ipv4Addr,
-    nodes: Vec<Ipv4Addr>,
-    secret: Secret,
-) -> io::Result<Mac> {
-    let here = move || {
-        let table = kernel::interfaces()?;
-        let place = Place::find(&AddressSpec::new(host.into()), &table)?;
-        let own = table.addresses.iter().find_map(|address| match address.ip {
-            IpAddr::V4(ip) if nodes.contains(&ip) => Some(ip),
-            _ => None,
-        });
-        let own = own.ok_or(io::Error::from(io::ErrorKind::AddrNotAvailable))?;
-        Ok((place, own))
-    };
-    let (place, own) = blocking(here).await.map_err(io::Error::other)?;
-    let Some(hardware) = Hardware::look_up(&place.name)? else {
+/// The words aren't sent to a host that doesn't answer plain requests: it might receive them while its answer is lost, and no host
+/// could take over before its leases expire.
+pub(crate) async fn revoke(host: Ipv4Addr, words: Words) -> io::Result<Mac> {
+    let here = move || Place::find(&AddressSpec::new(host.into()), &kernel::interfaces()?);
+    let place = blocking(here).await.map_err(io::Error::other)?;
+    let Some(hardware) = Hardware::look_up(&place.name).await? else {
         return Err(io::ErrorKind::HostUnreachable.into());
     };
-    let (arp, echo) = (ArpSocket::open(hardware).await?, Echo::open(own, host)?);
+    let answers = ArpReceiver::open(place.link, &[(Field::Word(SENDER_IP), host.to_bits())])?;
+    let (sender, echo) = (PacketSocket::sender(&hardware)?, Echo::open(host)?);
+    let own = hardware.mac;
+
+    // If another member was faster, the answer to a plain probe has the proof too.
+    let (probe, either) = (Arp::probe(own, host), [[0; 4], words.probe_proof]);
+    let (mac, ()) = tokio::try_join!(
+        ask(
+            || sender.send(&probe),
+            || answer(&answers, own, host, &either)
+        ),
+        ask(|| echo.send([0; 16]), || echo.receive([0; 16])),
+    )?;
+    let (probe, proof) = (Arp::probe_with(own, host, words.probe), [words.probe_proof]);
+    let (mac, ()) = tokio::try_join!(
+        ask(
+            || sender.send_to(mac, &probe),
+            || answer(&answers, own, host, &proof)
+        ),
+        ask(|| echo.send(words.echo), || echo.receive(words.echo_proof)),
+    )?;
+    Ok(mac)
+}
+
+/// Repeats a request until it is answered.
+async fn ask<T, S: Future<Output = io::Result<()>>, R: Future<Output = io::Result<T>>>(
+    send: impl Fn() -> S,
+    receive: impl Fn() -> R,
+) -> io::Result<T> {
+    let [mut pause, longest] = AGAIN;
     loop {
-        let next = Instant::now() + AGAIN;
         let asked = async {
-            arp.send(&Arp::probe(hardware.mac, host)).await?;
-            let mac = answer(&arp, hardware.mac, host, [0; 4]).await?;
-            echo.ask([0; 16], [0; 16]).await?;
-            // Send this to one host only, because all hosts have these rules.
-            let request = Arp::probe_with(hardware.mac, host, secret.probe);
-            arp.send_to(mac, &request).await?;
-            answer(&arp, hardware.mac, host, ARP_DONE).await?;
-            echo.ask(secret.echo, ECHO_DONE).await?;
-            Ok::<_, io::Error>(mac)
+            send().await?;
+            receive().await
         };
-        match timeout_at(next, asked).await {
-            Ok(Ok(mac)) => return Ok(mac),
+        match timeout(pause, asked).await {
+            Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => return Err(error),
-            // There is no carrier, no route or no answer, but that may change.
-            Ok(Err(_)) | Err(_) => sleep_until(next).await,
+            // There is no carrier or no route, but that may change.
+            Ok(Err(_)) => sleep(pause).await,
+            Err(_) => {}
         }
+        pause = longest.min(pause * 2);
     }
 }
 
-/// Waits for the host that answers a probe with this word.
-async fn answer(arp: &ArpSocket, mac: Mac, host: Ipv4Addr, word: [u8; 4]) -> io::Result<Mac> {
+/// Waits for the host that answers a probe with one of these words.
+async fn answer(arp: &ArpReceiver, mac: Mac, host: Ipv4Addr, words: &[[u8; 4]]) -> io::Result<Mac> {
     loop {
-        if let Some(owner) = arp.receive().await?.owner(mac, host, word) {
+        let frame = arp.receive().await?;
+        if let Some(owner) = words.iter().find_map(|word| frame.owner(mac, host, *word)) {
             return Ok(owner);
         }
     }
@@ -115,23 +129,25 @@ async fn answer(arp: &ArpSocket, mac: Mac, host: Ipv4Addr, word: [u8; 4]) -> io:
 struct Echo(UdpSocket);
 
 impl Echo {
-    fn open(own: Ipv4Addr, host: Ipv4Addr) -> io::Result<Self> {
+    fn open(host: Ipv4Addr) -> io::Result<Self> {
         let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::ICMPV4))?;
         socket.set_nonblocking(true)?;
-        // The host only obeys requests from nodes that no router has forwarded.
+        // The host only obeys requests that no router has forwarded.
         socket.set_ttl_v4(255)?;
-        socket.bind(&SocketAddrV4::new(own, 0).into())?;
         socket.connect(&SocketAddrV4::new(host, 0).into())?;
         // tokio doesn't support raw sockets, but only uses `recv` and `send` of a connected UDP socket here, which work for both.
         Ok(Self(UdpSocket::from_std(OwnedFd::from(socket).into())?))
     }
 
-    /// Sends `word` and waits until it comes back as `done`.
-    async fn ask(&self, word: [u8; 16], done: [u8; 16]) -> io::Result<()> {
+    async fn send(&self, word: [u8; 16]) -> io::Result<()> {
         const REQUEST: u8 = 8;
+        self.0.send(&message(REQUEST, word)).await.map(|_| ())
+    }
+
+    /// Waits for an answer with this word.
+    async fn receive(&self, word: [u8; 16]) -> io::Result<()> {
         const REPLY: u8 = 0;
-        self.0.send(&message(REQUEST, word)).await?;
-        let expected = message(REPLY, done);
+        let expected = message(REPLY, word);
         loop {
             let mut packet = [0; 128];
             let length = self.0.recv(&mut packet).await?;
@@ -159,10 +175,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secret_encoding() {
-        assert_eq!(Secret::new([0, 0]), None);
-        let secret = Secret::new([0x0807_0605_0403_0201, 0x100f_0e0d_0c0b_0a09]).unwrap();
-        assert_eq!(secret.probe, [0, 0, 0, 0, 1, 2, 3, 4, 5, 6]);
-        assert_eq!(secret.echo[15], 16);
+    fn no_word_is_used_twice() {
+        let mut seen = std::collections::BTreeSet::new();
+        for (secret, serial) in [([1, 2], 1), ([1, 2], 2), ([1, 3], 1), ([2, 2], 1)] {
+            let it = Words::new(Ticket { secret, serial });
+            let words: [&[u8]; 5] = [
+                &it.label,
+                &it.probe,
+                &it.probe_proof,
+                &it.echo,
+                &it.echo_proof,
+            ];
+            for part in words.iter().flat_map(|word| word.windows(4)) {
+                assert!(seen.insert(part.to_vec()), "{secret:?} {serial}");
+            }
+        }
     }
 }

@@ -155,6 +155,11 @@ impl Host {
         host
     }
 
+    /// The process by which `ip` knows that host's namespace.
+    pub(crate) fn id(&self) -> u32 {
+        self.process.id()
+    }
+
     /// Prepares a program to run on that host.
     pub(crate) fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let pid = self.process.id().to_string();

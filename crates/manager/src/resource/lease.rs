@@ -29,7 +29,7 @@ impl<T> Lease<T> {
     }
 }
 
-/// Result of renewing a resource's lease. In any case the resource is held no longer than the latest `until` that was
+/// Result of renewing a resource's lease. In any case the resource is held no longer than the last `until` that was
 /// [`Renewal::Renewed`], or the one it was started with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]

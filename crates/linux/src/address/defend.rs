@@ -1,0 +1,74 @@
+//! Announces an address again when clients may have learnt another host's MAC for it (RFC 5227 section 2.4; the same for IPv6).
+//!
+//! A machine that was suspended answers the requests that waited in its queue. Only the asking client sees such an answer, so the
+//! owner can't wait for a conflict: it is also told when such a machine may be back ([`super::reclaim`]).
+
+use std::future::pending;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use tracing::{debug, warn};
+
+use super::error::AddressError;
+use super::held::Shared;
+use super::owner::Claims;
+
+/// Least time between two defences, so that two hosts that both have the address don't answer each other without pause
+/// (`DEFEND_INTERVAL` in the RFC).
+const DEFEND_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Defends an address for as long as it is held.
+pub(super) async fn defend(shared: Arc<Shared>) {
+    let ip = shared.spec.ip;
+    let mut series = shared.reclaim.subscribe();
+    let mut defend_at = Instant::now();
+    let mut lease = shared.lock().until();
+    let mut claims = listen(&shared).await;
+    while shared.is_held() {
+        let next = series.borrow_and_update().map(|series| series.next);
+        tokio::select! {
+            // The address may have been put back, on a new interface.
+            _ = series.changed() => claims = listen(&shared).await,
+            claim = next_claim(claims.as_ref(), defend_at) => {
+                warn!("{claim}: announcing it again");
+                defend_at = Instant::now() + DEFEND_INTERVAL;
+                shared.reclaim_at_once();
+            }
+            () = sleep_until(next.unwrap_or(defend_at)), if next.is_some() => {
+                // Only a renewal shows that this isn't the machine that was suspended.
+                let last = std::mem::replace(&mut lease, shared.lock().until());
+                shared.reclaim.send_if_modified(|series| {
+                    *series = series.and_then(|series| series.rest(Instant::now()));
+                    false
+                });
+                if (lease.is_none() || lease != last)
+                    && let Err(error) = Shared::announce(&shared, 1).await
+                {
+                    debug!("cannot announce {ip}: {error}");
+                }
+                continue;
+            }
+        }
+        lease = shared.lock().until();
+    }
+}
+
+async fn listen(shared: &Shared) -> Option<Claims> {
+    let (ip, place) = (shared.spec.ip, shared.lock().place.clone()?);
+    let claims = Claims::open(ip, &place).await;
+    claims
+        .inspect_err(|error| debug!("cannot listen for other owners of {ip}: {error}"))
+        .ok()?
+}
+
+/// Returns the next claim of another host, but not before `earliest`. Cancel safe.
+async fn next_claim(claims: Option<&Claims>, earliest: Instant) -> AddressError {
+    sleep_until(earliest).await;
+    if let Some(claims) = claims
+        && let Ok(claim) = claims.next_owner().await
+    {
+        return claim;
+    }
+    pending().await
+}
