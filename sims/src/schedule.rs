@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use ringwright_node::ring::PhaseName;
 use ringwright_node::ring::keys::{Field, TIMING_KEYS};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
+use ringwright_node::ring::{FailureDetection, PhaseName};
 use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
@@ -22,6 +22,12 @@ const GROUPS: [&str; 2] = ["red", "blue"];
 
 /// One in this many seeds uses knet.
 const KNET_ONE_IN: u64 = 4;
+
+/// Of the seeds with short timers, one in this many is patient.
+const PATIENT_ONE_IN: u64 = 3;
+
+/// One in this many seeds has slow disks.
+const SLOW_DISK_ONE_IN: u64 = 5;
 
 /// A planned run: the cluster, the script, and the end of the faults.
 #[derive(Clone, Debug)]
@@ -45,7 +51,10 @@ pub fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     let mut settings = Settings::new(nodes.unwrap_or(drawn), rng.bits());
     let mut keys = TimingKeys::default();
     if rng.chance(700) {
-        keys = fast_keys(settings.seed.is_multiple_of(2));
+        keys = short_keys(settings.seed.is_multiple_of(2));
+        if !settings.seed.is_multiple_of(PATIENT_ONE_IN) {
+            keys.failure_detection = FailureDetection::Fast;
+        }
         let timing = Timing::resolve(&keys, settings.nodes as usize);
         settings.timing = timing.expect("within corosync's limits");
     }
@@ -56,6 +65,9 @@ pub fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     if seed % KNET_ONE_IN == KNET_ONE_IN - 1 {
         links = rng.range(1, 3);
         settings = on_knet(&settings, links, &mut keys);
+    }
+    if settings.seed.is_multiple_of(SLOW_DISK_ONE_IN) {
+        settings.sync_time = settings.timing.token() / 2;
     }
     let pace = settings.timing.token() + settings.timing.consensus();
     let length = pace * u32::try_from(rng.range(1, 8)).expect("the number is small");
@@ -85,7 +97,7 @@ pub fn draw(seed: u64, nodes: Option<u32>) -> Plan {
 }
 
 /// Returns short timers, so that much happens in little time. With `suspects_early`, nodes are suspected sooner.
-fn fast_keys(suspects_early: bool) -> TimingKeys {
+fn short_keys(suspects_early: bool) -> TimingKeys {
     let if_early = |value: u32| suspects_early.then_some(value);
     TimingKeys {
         detect_silence: if_early(200),
@@ -110,6 +122,11 @@ fn on_knet(settings: &Settings, links: u64, keys: &mut TimingKeys) -> Settings {
             let _ = writeln!(conf, " {}: {value}", key.name);
         }
     }
+    let _ = writeln!(
+        conf,
+        " failure_detection: {}",
+        keys.failure_detection.word()
+    );
     conf.push_str("}\nquorum {\n provider: corosync_votequorum\n");
     if settings.quorum.wait_for_all == Some(1) {
         conf.push_str(" wait_for_all: 1\n");

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
+use std::time::Duration;
 
 use ringwright_node::ring::timing::Timing;
 use ringwright_node::{NodeEntry, NodeId, quorum};
@@ -29,6 +30,9 @@ pub struct Settings {
     pub managers: BTreeSet<NodeId>,
     /// The largest error of a machine's clock in parts per million. Each machine's is drawn from the seed.
     pub clock_error: u32,
+    /// The longest time that a disk takes to store a ring sequence while its node runs; at least half of it. Default: none. Only
+    /// on the fast engine.
+    pub sync_time: Duration,
 }
 
 impl Settings {
@@ -43,6 +47,7 @@ impl Settings {
             setup: None,
             managers: BTreeSet::new(),
             clock_error: 0,
+            sync_time: Duration::ZERO,
         }
     }
 

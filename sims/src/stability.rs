@@ -152,6 +152,7 @@ mod tests {
             implementation: Implementation::Corosync3_1_7,
             nodes: 3,
             token: 1000,
+            is_patient: false,
             token_coefficient: 0,
             loss,
             latency: 50,

@@ -1,4 +1,4 @@
-//! Failures are detected early, and without false alarms.
+//! A fast ring detects failures early, and without false alarms.
 //!
 //! Times are those of `token: 1000`, for which corosync's token timeout is 1.65 s with three nodes and 10.1 s with sixteen.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ringwright_node::NodeId;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_node::ring::{self, GatherReason};
+use ringwright_node::ring::{self, FailureDetection, GatherReason};
 use ringwright_node::{Event, ring::PhaseName};
 use ringwright_sims::script::{Link, Store, Verb};
 use ringwright_sims::{Cluster, Implementation, Rng, Settings, Setup, Step};
@@ -21,6 +21,7 @@ const CUT_OFF: Duration = Duration::from_millis(320);
 fn keys() -> TimingKeys {
     TimingKeys {
         token: Some(1000),
+        failure_detection: FailureDetection::Fast,
         ..TimingKeys::default()
     }
 }
@@ -313,14 +314,14 @@ fn a_refusal_before_a_nodes_start_doesnt_exclude_it() {
     }
 }
 
-const MIXED: &str = "totem {\n version: 2\n transport: udpu\n token: 1000\n}\n\
+const MIXED: &str = "totem {\n version: 2\n transport: udpu\n token: 1000\n failure_detection: fast\n}\n\
     quorum {\n provider: corosync_votequorum\n}\nnodelist {\n\
     node {\n ring0_addr: 10.0.0.1\n nodeid: 1\n}\n\
     node {\n ring0_addr: 10.0.0.2\n nodeid: 2\n}\n\
     node {\n ring0_addr: 10.0.0.3\n nodeid: 3\n}\n\
     node {\n ring0_addr: 10.0.0.4\n nodeid: 4\n}\n}\n";
 
-/// With corosync on one node, that node follows the others' early detection.
+/// If the operator insists on speed beside corosync, that node follows the others' early detection.
 #[test]
 fn a_corosync_member_follows_early_detection() {
     for corosync in 1..=4 {

@@ -137,18 +137,22 @@ fn a_node_in_only_one_file_breaks_no_ring() {
 /// Node 4 was removed from two of four files, but still runs. All start at once.
 #[test]
 fn a_removed_node_stays_outside_the_ring() {
-    let mut setup = Setup::from_conf(&conf(4, ""), OURS, &BTreeMap::new()).unwrap();
-    for node in [1, 2] {
-        setup = setup.with_conf(NodeId(node), &conf(3, ""));
-    }
-    let mut c = Cluster::<Step>::not_started(Settings::from_setup(setup, 7));
-    for node in 1..=4 {
-        c.start(node, Store::Lost);
-    }
-    c.pass(Duration::from_secs(1));
-    for node in 1..=3 {
-        let members = c.world().status(NodeId(node)).unwrap().members;
-        assert_eq!(members, [1, 2, 3].map(NodeId), "node {node}");
+    for (mode, seconds) in [("fast", 1), ("patient", 10)] {
+        let conf = |nodes| conf(nodes, &format!("failure_detection: {mode}\n"));
+        let mut setup = Setup::from_conf(&conf(4), OURS, &BTreeMap::new()).unwrap();
+        for node in [1, 2] {
+            setup = setup.with_conf(NodeId(node), &conf(3));
+        }
+        let mut c = Cluster::<Step>::not_started(Settings::from_setup(setup, 7));
+        for node in 1..=4 {
+            c.start(node, Store::Lost);
+        }
+        c.pass(Duration::from_secs(seconds));
+        let members = |node| c.world().status(NodeId(node)).unwrap().members;
+        assert!(members(1).starts_with(&[NodeId(1), NodeId(2)]), "{mode}");
+        assert!(!members(1).contains(&NodeId(4)), "{mode}");
+        // As with corosync, chance decides which side node 3 takes in a patient ring.
+        assert!(mode == "patient" || members(3) == [1, 2, 3].map(NodeId));
     }
 }
 

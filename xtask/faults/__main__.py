@@ -45,12 +45,14 @@ def read_options():
     options.add_argument("--without", metavar="FAULT,…", default="")
     options.add_argument("--unfenced", action="store_true", help="without fence devices; services may then run twice")
     options.add_argument("--transport", choices=["udpu", "knet"], default="udpu", help="knet is encrypted")
+    options.add_argument("--detection", choices=["fast", "auto"], default="fast", help="with auto, these services make the ring patient")
     options.add_argument("--pacemaker", action="store_true", help="let Pacemaker run the resources, on a ring of ringwright "
                          "and corosync in turn; it may fence a node that was lost briefly")
     options.add_argument("--build", choices=["debug", "release"], default="release")
     options.add_argument("--program", help="a ringwright that is already built")
     options.add_argument("--keep-logs", metavar="DIRECTORY", help="directory for the daemons' logs")
     chosen = options.parse_args()
+    Cluster.detection = chosen.detection
     if chosen.pacemaker:
         chosen.without += "," + pacemaker.WITHOUT
     return chosen

@@ -83,6 +83,8 @@ class Host:
 
 
 class Cluster:
+    detection = "fast"
+
     def __init__(self, name, nodes, program, fencing, transport):
         self.name, self.program, self.fencing, self.nodes, self.transport = name, program, fencing, nodes, transport
         self.env = {**os.environ, "LAB": name}
@@ -129,7 +131,7 @@ class Cluster:
         nodes = "".join(f" node {{\n  ring0_addr: {NET4}.{host.number + 1}\n  name: {host.name}\n  nodeid: {host.number}\n }}\n"
                         for host in self.hosts)
         transport = self.transport + "\n crypto_cipher: aes256\n crypto_hash: sha256" * (self.transport == "knet")
-        text = (f"totem {{\n version: 2\n cluster_name: faults\n transport: {transport}\n token: {token}\n}}\n"
+        text = (f"totem {{\n version: 2\n cluster_name: faults\n transport: {transport}\n token: {token}\n failure_detection: {self.detection}\n}}\n"
                 f"quorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\n"
                 "logging {\n to_stderr: yes\n to_logfile: no\n to_syslog: no\n timestamp: hires\n}\n")
         for host in self.hosts:

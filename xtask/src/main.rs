@@ -82,11 +82,12 @@ const TASKS: [(&str, &str); 21] = [
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 18] = [
+const LONG: [&str; 19] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_TROUBLES=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
+    "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations no_fault_costs",
     "cargo test -p ringwright-cli --locked --test pcs -- --ignored long_",
     "xtask/mutants",
     "xtask/fuzz 6",

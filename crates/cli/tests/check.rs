@@ -57,7 +57,7 @@ fn findings_take_one_line_each_errors_first() {
     assert!(
         findings
             .lines()
-            .all(|line| line.starts_with("report.conf:")),
+            .all(|line| line.starts_with("report.conf:") || line.starts_with("  ringwright is ")),
         "{out}"
     );
     assert!(summary.starts_with("1 error, "), "{out}");
@@ -78,7 +78,8 @@ fn options_unsupported_by_ringwright_are_listed() {
         (status, out.as_str()),
         (
             0,
-            "lint/healthy.conf: 3 nodes; corosync stops for up to 8.0 s when one is lost, and survives the loss of any one\n\
+            "lint/healthy.conf: 3 nodes; corosync stops for up to 8.0 s when one is lost, and survives the loss of any one\n  \
+             ringwright is fast: a host may pause for 0.1 s; with services, Pacemaker or a corosync node it is patient: 7.9 s\n\
              nothing found in 1 file\n"
         )
     );

@@ -41,7 +41,8 @@
 //!
 //! [`Config::knet`] returns everything that a node needs to speak knet except the [`Key`], which the caller must read.
 //!
-//! Some keys are specific to this program; corosync accepts and ignores them. `totem.detect_*` configure early failure detection,
+//! Some keys are specific to this program; corosync accepts and ignores them. `totem.failure_detection` chooses how silence is
+//! judged, see [`ringwright_totem::ring::FailureDetection`]. `totem.detect_*` tune fast detection,
 //! see [`ringwright_totem::ring::timing::Detection`]. `quorum.two_node_semantics: strict` (the default) applies `two_node` to
 //! clusters of exactly two nodes, as documented in votequorum(5). `corosync` applies it to any partition of at most two nodes, as
 //! corosync 3.1.7 does.

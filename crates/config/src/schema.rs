@@ -2,6 +2,8 @@
 //!
 //! Source: corosync.conf(5) and votequorum(5); types, ranges and words as observed with corosync 3.1.7.
 
+use ringwright_totem::ring::FailureDetection;
+
 use crate::CorosyncVersion;
 use crate::crypto::{Cipher, Hash};
 use crate::words::{CompressionModel, LinkMode, LinkProtocol};
@@ -247,6 +249,10 @@ pub(crate) const KEYS: &[Key] = &[
     key("totem.miss_count_const", Kind::U32),
     key("totem.threads", Kind::U32),
     // Specific to this program; corosync only stores them.
+    key(
+        "totem.failure_detection",
+        Kind::LastWord(FailureDetection::WORDS),
+    ),
     key("totem.detect_refused", Kind::LastWord(YES_NO)),
     key("totem.detect_unplugged", Kind::LastWord(YES_NO)),
     key("totem.detect_unreachable", Kind::U32),

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use ringwright_totem::ring::FailureDetection;
 use ringwright_totem::ring::keys::{Field, TIMING_KEYS};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 
@@ -141,7 +142,13 @@ impl Totem {
 }
 
 fn timing_keys(cmap: &Cmap) -> TimingKeys {
-    let mut keys = TimingKeys::default();
+    let choice = cmap.text("totem.failure_detection");
+    let mut keys = TimingKeys {
+        failure_detection: choice
+            .and_then(FailureDetection::from_word)
+            .unwrap_or_default(),
+        ..TimingKeys::default()
+    };
     for key in TIMING_KEYS {
         let path = format!("totem.{}", key.name);
         match key.field {

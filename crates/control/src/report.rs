@@ -25,12 +25,25 @@ pub struct Status {
     pub quorate: bool,
     /// True if the services are synchronised, so that local processes are served.
     pub synchronised: bool,
+    /// How the ring judges silence; `None` while waiting.
+    pub detection: Option<Detection>,
     /// Every node that is or was a member, ascending.
     pub members: Vec<Member>,
     /// Datagrams and messages dropped since the start.
     pub dropped: Dropped,
     /// Configured options that don't have the expected effect.
     pub notices: Vec<String>,
+}
+
+/// How a ring judges silence.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Detection {
+    /// `fast` or `patient`.
+    pub mode: String,
+    /// The mode and its reason, in words.
+    pub why: String,
+    /// The longest time for which a host may stand still without losing its place, in milliseconds.
+    pub pause_ms: u64,
 }
 
 /// A node that is or was a member.

@@ -36,8 +36,8 @@ use crate::{File, groups, peer};
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 const TIME_LIMIT_WHEN_FULL: Duration = Duration::from_secs(1);
 
-/// Time that a reload waits for a ring that is forming. With corosync's default timers, that takes up to 8 s.
-const RING_WAIT: Duration = Duration::from_secs(10);
+/// Time that a reload waits for a ring that is forming, beyond the token and consensus timeouts.
+const RING_WAIT: Duration = Duration::from_secs(2);
 
 /// Maximum number of clients waiting to be refused; any others are disconnected without an answer.
 const REFUSED_MAX: usize = 20;
@@ -223,11 +223,14 @@ impl Daemon {
     /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in time.
     async fn has_ring_soon(&self) -> bool {
         let in_ring = |node: &ringwright_node::Node| node.engine().is_synchronised();
-        let formed = timeout(RING_WAIT, self.handle.until(in_ring));
-        match self.handle.query(in_ring).await {
-            Ok(is_in_ring) => is_in_ring || matches!(formed.await, Ok(Ok(()))),
-            Err(_) => false,
-        }
+        let outage = self
+            .handle
+            .query(|node| node.config().timing().patient().outage());
+        let Ok(outage) = outage.await else {
+            return false;
+        };
+        let formed = timeout(outage + RING_WAIT, self.handle.until(in_ring));
+        matches!(formed.await, Ok(Ok(())))
     }
 
     /// Updates the configuration map with changes of the file and the node.
@@ -394,6 +397,7 @@ impl Daemon {
             status.ring = Some(node.ring_id().to_string());
             status.quorate = node.is_quorate();
             status.synchronised = engine.is_synchronised();
+            status.detection = Some(ring::detection(node));
             status.members = ring::members(node);
             status.dropped.malformed = ring.stats().malformed;
             status.dropped.unlisted = ring.stats().unlisted;

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use ringwright::{Leadership, Node};
 use tokio::io::AsyncReadExt;
@@ -25,11 +24,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let peers = arguments.get("--peers").ok_or(USAGE)?.split(',');
     let peers = peers.map(str::parse).collect::<Result<Vec<IpAddr>, _>>()?;
 
-    let node = Node::builder(me)
-        .peers((1..).zip(peers))
-        .token_timeout(Duration::from_secs(1))
-        .start()
-        .await?;
+    let node = Node::builder(me).peers((1..).zip(peers)).start().await?;
     let printing = tokio::spawn(print_role(node.lead("example").await?));
     let (mut input, mut ignored) = (tokio::io::stdin(), [0; 256]);
     while input.read(&mut ignored).await? > 0 {}

@@ -11,7 +11,7 @@ use std::marker::PhantomData;
 
 use ringwright_node::manager::{Change, Input, Output};
 use ringwright_node::{Config, NodeEntry};
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 
 use crate::clock::Clock;
 use crate::feed::Feed;
@@ -38,7 +38,7 @@ impl<E: Executor> Resources<E> {
         Self(PhantomData)
     }
 
-    pub(crate) async fn next(&mut self, _: &mut impl Store) -> Input {
+    pub(crate) async fn next(&mut self, _: &Mutex<impl Store>) -> Input {
         pending().await
     }
 

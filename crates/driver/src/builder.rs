@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
 use ringwright_node::{Config, NodeId};
 use tokio::sync::watch;
@@ -20,6 +21,7 @@ pub struct Builder {
     peers: Vec<(NodeId, IpAddr)>,
     directory: Option<PathBuf>,
     token: Option<Duration>,
+    failure_detection: FailureDetection,
 }
 
 /// Why a [`Builder`] can't start a node.
@@ -53,6 +55,7 @@ impl Builder {
             peers: Vec::new(),
             directory: None,
             token: None,
+            failure_detection: FailureDetection::Auto,
         }
     }
 
@@ -72,10 +75,19 @@ impl Builder {
     }
 
     /// Sets the token timeout, after which the ring is considered lost: corosync's `token`. Default: 3 s, plus 650 ms for each node
-    /// beyond two. Must be the same on all nodes.
+    /// beyond two. Must be the same on all nodes. A ring with this setting is patient: it waits that long, and then 1.2 times as long,
+    /// before it excludes a silent node.
     #[must_use]
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
         self.token = Some(timeout);
+        self
+    }
+
+    /// Sets how silence is judged. A fast ring excludes a host that is silent for a tenth of a second, and moves its leaderships; a
+    /// patient one waits as long as corosync. Default: fast, unless [`Builder::token_timeout`] is set or another member needs patience.
+    #[must_use]
+    pub fn failure_detection(mut self, choice: FailureDetection) -> Self {
+        self.failure_detection = choice;
         self
     }
 
@@ -102,6 +114,7 @@ impl Builder {
             token: self
                 .token
                 .map(|token| u32::try_from(token.as_millis()).unwrap_or(u32::MAX)),
+            failure_detection: self.failure_detection,
             ..TimingKeys::default()
         };
         let since_1970 = SystemTime::now()

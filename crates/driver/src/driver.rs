@@ -8,13 +8,14 @@ use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_node::{
     Config, ConfigError, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
-use tokio::sync::watch;
+use tokio::sync::{Mutex, watch};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
@@ -28,6 +29,7 @@ use crate::request::{Control, Inbox, SessionRequest, Until, channels};
 use crate::resources::{self, Resources};
 use crate::sessions::{Dropped, Sessions};
 use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport};
+use storing::StableSaver;
 
 /// First and last pause between attempts to bind; the pause doubles each time.
 const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));
@@ -84,7 +86,9 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     unsent_logged: Option<time::Instant>,
     /// Number of consecutive batches that couldn't all be sent.
     failed_sends: u32,
-    store: S,
+    /// Shared by the two savers, which run beside the loop.
+    store: Arc<Mutex<S>>,
+    saver: StableSaver,
     log: Log,
     /// Control requests received while the ring's state could not be stored.
     delayed: Vec<Control>,
@@ -115,6 +119,7 @@ enum Wakeup {
     Control(Option<Control>),
     Request(Option<SessionRequest>),
     Resources(manager::Input),
+    Reserved(u64),
     Dropped(Option<Dropped>),
     Address(bool),
     Time,
@@ -178,6 +183,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     ) -> Result<Node, StartError> {
         let stable = store.load().map_err(StartError::Store)?;
         let config = resources::load(config, &mut store).map_err(StartError::Store)?;
+        let config = config.with_reservation(true);
         // Report configuration errors now, not when the address appears.
         Core::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
         let me = config.me();
@@ -213,7 +219,8 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             counters: Counters::default(),
             unsent_logged: None,
             failed_sends: 0,
-            store,
+            store: Arc::new(Mutex::new(store)),
+            saver: StableSaver::default(),
             log: Log::default(),
             delayed: Vec::new(),
             inbox,
@@ -239,6 +246,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
         self.sessions.flush();
+        self.saver.finish().await;
         self.log.end();
         if let Some(journal) = &mut self.journal {
             let settled = !matches!(ended, Ended::Store(_));
@@ -284,7 +292,8 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             changed = self.address.changed(), if self.is_address_watched => Wakeup::Address(changed.is_ok()),
             control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
-            answer = self.resources.next(&mut self.store) => Wakeup::Resources(answer),
+            seq = self.saver.reserved(&self.store) => Wakeup::Reserved(seq),
+            answer = self.resources.next(&self.store) => Wakeup::Resources(answer),
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = self.alarm.until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
@@ -320,6 +329,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 }
             }
             Wakeup::Resources(answer) => self.input(Input::Resource(answer)),
+            Wakeup::Reserved(seq) => self.input(Input::Reserved(seq)),
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
             Wakeup::Request(Some(request)) => self.on_request(request),

@@ -206,6 +206,13 @@ impl Node {
         self.call(Input::Reload).await
     }
 
+    /// Declares whether programs follow the membership through this node that fence a lost node or give it up for good, as Pacemaker
+    /// does. Meanwhile all members wait as long as corosync before they exclude a silent one. The members learn of this before any
+    /// message that is sent here afterwards.
+    pub async fn set_followed(&self, is_followed: bool) -> Result<(), Refused> {
+        self.call(Input::Followed(is_followed)).await
+    }
+
     /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
     pub async fn kill(&self, node: NodeId, reason: KillReason) -> Result<(), Refused> {
         self.call(Input::Kill { node, reason }).await

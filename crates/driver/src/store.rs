@@ -28,7 +28,8 @@ pub trait Store: Send + 'static {
 
     /// Makes `stable` durable: after a crash at any point, [`Store::load`] returns either it or the previous state.
     ///
-    /// The node is paused until this succeeds, and retries after an error: no ring may be formed before its sequence is stored.
+    /// Ring sequences are saved ahead of their use while the node keeps running; only at its start does it wait for this. Saving is
+    /// retried after an error. A node whose saved sequences are used up forms no ring until it succeeds.
     fn save(&mut self, stable: Stable) -> impl Future<Output = io::Result<()>> + Send;
 
     /// Returns the last saved resource configuration; `None` on the first start, or if no saved one is readable.

@@ -2,6 +2,7 @@
 
 pub(crate) mod coalesce;
 pub(crate) mod echo;
+mod knock;
 mod multicast;
 pub(crate) mod port;
 mod receiver;

@@ -2,12 +2,19 @@
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::time::Duration;
 
 /// Writes values one after another.
 #[derive(Debug, Default)]
 pub(super) struct Writer(Vec<u8>);
 
 impl Writer {
+    /// Writes the byte that says which variant follows.
+    pub(super) fn tag(&mut self, tag: u8) -> &mut Self {
+        self.u8(tag);
+        self
+    }
+
     pub(super) fn finish(self) -> Vec<u8> {
         self.0
     }
@@ -26,6 +33,11 @@ impl Writer {
 
     pub(super) fn u64(&mut self, value: u64) {
         self.0.extend_from_slice(&value.to_le_bytes());
+    }
+
+    /// Writes whole milliseconds, rounded down.
+    pub(super) fn millis(&mut self, value: Duration) {
+        self.u64(u64::try_from(value.as_millis()).unwrap_or(u64::MAX));
     }
 
     /// Writes the length of what follows.
@@ -60,12 +72,6 @@ impl Writer {
         if let Some(value) = value {
             write(self, value);
         }
-    }
-
-    /// Fills the place of the secret that all members shared up to version 5 of the messages.
-    pub(super) fn unused(&mut self) {
-        self.u64(0);
-        self.u64(0);
     }
 }
 
@@ -112,6 +118,10 @@ impl<'a> Reader<'a> {
         Some(u64::from_le_bytes(bytes))
     }
 
+    pub(super) fn millis(&mut self) -> Option<Duration> {
+        self.u64().map(Duration::from_millis)
+    }
+
     pub(super) fn bytes(&mut self) -> Option<&'a [u8]> {
         let len = self.u32()?;
         self.take(len as usize)
@@ -144,11 +154,6 @@ impl<'a> Reader<'a> {
             return None;
         }
         (0..len).map(|_| read(self)).collect()
-    }
-
-    /// Skips what [`Writer::unused`] fills.
-    pub(super) fn unused(&mut self) -> Option<()> {
-        self.u64().and(self.u64()).map(|_| ())
     }
 }
 

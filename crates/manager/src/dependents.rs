@@ -1,34 +1,52 @@
-//! Finds services and routes that depend on floating addresses, which decides how addresses may be held.
+//! Sorts resources into those held on a lease and services, which decides how patient the ring has to be.
 
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
+use alloc::string::{String, ToString};
 use core::net::IpAddr;
 
-use ringwright_placement::cib::{Cib, Constraint, Primitive, Resource, ResourceSet};
+use ringwright_placement::cib::{Cib, Primitive, parse_bool};
 
+use super::lengths::LEASE;
 use super::owners::{floating, parse_address};
-use super::primitive::{agent, primitives};
+use super::primitive::{agent, meta, primitives};
 
-/// Services and routes that depend on the addresses of a configuration.
+/// The leases of a configuration, and what depends on a steady ring or on its addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct AddressDependents {
     /// Default source addresses of hosts: `ocf:heartbeat:IPsrcaddr`. The kernel removes the host's routes with such an address,
     /// which cuts the host off.
     sources: BTreeSet<IpAddr>,
-    /// True if a service would be restarted whenever its address disappears for a moment.
+    /// The primitives that are held on a lease, unless leases are off.
+    pub(super) leased: BTreeSet<String>,
+    /// True if there is a resource that a new ring may stop or restart: anything but leases, health checks and fence devices.
     pub(super) has_services: bool,
 }
 
 impl AddressDependents {
     pub(super) fn new(cib: &Cib) -> Self {
-        let all = primitives(cib).into_iter();
-        let sources = all.filter(|(primitive, _)| primitive.attrs.get("type") == Some("IPsrcaddr"));
+        let all = primitives(cib);
+        let sources = all
+            .iter()
+            .filter(|(it, _)| it.attrs.get("type") == Some("IPsrcaddr"));
         let sources = sources.flat_map(|(primitive, _)| &primitive.params);
         let sources = sources.filter_map(|set| parse_address(set.get("ipaddress")?));
-        Self {
+        let mut found = Self {
             sources: sources.collect(),
-            has_services: has_services(cib),
+            ..Self::default()
+        };
+        for (primitive, sets) in &all {
+            let Ok(agent) = agent(cib, primitive) else {
+                continue;
+            };
+            let is_leased = meta(sets, LEASE).and_then(parse_bool);
+            if is_leased.unwrap_or_else(|| agent.is_address() && !found.has_source(cib, primitive))
+            {
+                found.leased.insert(primitive.attrs.id().to_string());
+            } else if !agent.is_device() && !agent.is_health_check() {
+                found.has_services = true;
+            }
         }
+        found
     }
 
     /// Returns true if hosts send from this address by default.
@@ -41,71 +59,6 @@ impl AddressDependents {
         // Every plan asks this of every resource, and sources are rare.
         !self.sources.is_empty() && !self.sources.is_disjoint(&floating(cib, primitive))
     }
-}
-
-fn is_address(cib: &Cib, primitive: &Primitive) -> bool {
-    agent(cib, primitive).is_ok_and(|agent| agent.is_address())
-}
-
-/// Returns true if a service has to run where an address is, or to start after it.
-fn has_services(cib: &Cib) -> bool {
-    let follows = |members: &[Primitive]| {
-        let mut rest = members.iter().skip_while(|it| !is_address(cib, it));
-        rest.any(|it| !is_address(cib, it))
-    };
-    let in_groups = cib.resources.iter().any(|resource| match resource {
-        Resource::Group(group) => follows(&group.members),
-        _ => false,
-    });
-    // The ids of resources that are, or contain, an address; and of those that are, or contain, a service.
-    let (mut addresses, mut services) = (BTreeSet::new(), BTreeSet::new());
-    for resource in &cib.resources {
-        let inside = primitives_of(resource);
-        let all = resource.ids().into_iter();
-        if inside.iter().any(|it| is_address(cib, it)) {
-            addresses.extend(all.clone());
-        }
-        if inside.iter().any(|it| !is_address(cib, it)) {
-            services.extend(all);
-        }
-    }
-    let links = |first: Option<&str>, then: Option<&str>| {
-        let is_in = |id: Option<&str>, ids: &BTreeSet<&str>| id.is_some_and(|id| ids.contains(id));
-        is_in(first, &addresses) && is_in(then, &services)
-    };
-    in_groups
-        || cib.constraints.iter().any(|constraint| {
-            let attrs = constraint.attrs();
-            let get = |name| attrs.get(name);
-            match constraint {
-                Constraint::Order(order) if order.sets.is_empty() => {
-                    get("kind") != Some("Optional") && links(get("first"), get("then"))
-                }
-                Constraint::Colocation(colocation) if colocation.sets.is_empty() => {
-                    let is_must = get("score")
-                        .is_some_and(|score| score.trim_start_matches('+') == "INFINITY");
-                    is_must && links(get("with-rsc"), get("rsc"))
-                }
-                Constraint::Order(order) => names(&order.sets, &addresses),
-                Constraint::Colocation(colocation) => names(&colocation.sets, &addresses),
-                _ => false,
-            }
-        })
-}
-
-fn primitives_of(resource: &Resource) -> Vec<&Primitive> {
-    match resource {
-        Resource::Primitive(primitive) => alloc::vec![primitive],
-        Resource::Group(group) => group.members.iter().collect(),
-        Resource::Clone(clone) => primitives_of(&clone.child),
-        Resource::Bundle(bundle) => bundle.primitive.iter().collect(),
-    }
-}
-
-/// Returns true if sets name an address.
-fn names(sets: &[ResourceSet], addresses: &BTreeSet<&str>) -> bool {
-    let mut members = sets.iter().flat_map(|set| &set.members);
-    members.any(|id| addresses.contains(&**id))
 }
 
 #[cfg(test)]
@@ -127,36 +80,25 @@ mod tests {
     }
 
     #[test]
-    fn dependent_services_are_found() {
-        let group = |members: &str| format!("<group id=\"g\">{members}</group>");
-        let apart = format!("{IP}{WEB}");
-        for (resources, constraints, expected) in [
-            (group(&apart), "", true),
-            (group(&format!("{WEB}{IP}")), "", false),
-            (apart.clone(), "", false),
-            (
-                apart.clone(),
-                "<rsc_order id=\"o\" first=\"ip\" then=\"web\"/>",
-                true,
-            ),
-            (
-                apart.clone(),
-                "<rsc_order id=\"o\" first=\"web\" then=\"ip\"/>",
-                false,
-            ),
-            (
-                apart.clone(),
-                "<rsc_colocation id=\"c\" rsc=\"web\" with-rsc=\"ip\" score=\"INFINITY\"/>",
-                true,
-            ),
-            (
-                apart,
-                "<rsc_colocation id=\"c\" rsc=\"ip\" with-rsc=\"web\" score=\"INFINITY\"/>",
-                false,
-            ),
+    fn anything_but_leases_health_checks_and_devices_is_a_service() {
+        let meta = |value| {
+            format!(
+                "<meta_attributes id=\"m\"><nvpair id=\"n\" name=\"ringwright-lease\" value=\"{value}\"/></meta_attributes></primitive>"
+            )
+        };
+        let check = "<clone id=\"c\"><primitive id=\"api\" class=\"ocf\" provider=\"ringwright\" type=\"http\"/></clone>";
+        let device = "<primitive id=\"power\" class=\"stonith\" type=\"fence_x\"/>";
+        for (resources, expected) in [
+            (format!("{IP}{check}{device}"), false),
+            (format!("{IP}{WEB}"), true),
+            (IP.replace("</primitive>", &meta("false")), true),
+            (WEB.replace("/>", &format!(">{}", meta("true"))), false),
         ] {
-            let found = dependents(&resources, constraints).has_services;
-            assert_eq!(found, expected, "{resources} {constraints}");
+            assert_eq!(
+                dependents(&resources, "").has_services,
+                expected,
+                "{resources}"
+            );
         }
     }
 

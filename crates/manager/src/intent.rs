@@ -2,7 +2,8 @@
 
 use ringwright_placement::cib::{NvSet, Primitive};
 
-use super::options::{LEASE, has_leases, parse_bool};
+use super::lengths::LEASE;
+use super::options::{has_leases, parse_bool};
 use super::primitive::meta;
 use super::stored_cib::StoredCib;
 use crate::resource::Agent;

@@ -8,85 +8,17 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
-use ringwright_totem::ring::timing::{Detection, Timing};
+use ringwright_totem::ring::timing::Timing;
 
+use super::lengths::{GRAIN, Lengths, RENEWALS};
 use crate::resource::AttemptId;
 use crate::{Instant, NodeId, RingId};
-
-/// Minimum configurable lease where kernels count lifetimes in whole seconds. A single late renewal must not lose
-/// the resource. If all members end leases exactly, their default lease may be shorter.
-pub const LEASE_MIN: Duration = Duration::from_secs(3);
-
-/// Maximum error of an executor's clocks and timers, besides drift.
-const GRAIN: Duration = Duration::from_millis(50);
-
-/// Number of renewals per lease.
-const RENEWALS: u32 = 16;
-
-/// Vouch requests per lease. A holder sends the first when half of a lease is over, then one after each eighth.
-pub(super) const VOUCH_REQUESTS: u32 = 8;
-
-/// The default lease of this node's resources.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct OwnLease {
-    pub(super) usual: Duration,
-    /// Applies in a ring with corosync nodes. Their links to a starting node come up later than ours, so the first attempt to admit it
-    /// fails, and the ring has no token for another timeout.
-    pub(super) with_corosync: Duration,
-}
-
-/// Returns the default lease in a cluster of `nodes` nodes. It is long enough for a holder to keep its resources while the ring
-/// declares another node failed, even if three JOINs are lost. With 1 % of datagrams lost, 7 of 300 holders briefly lost their address
-/// along with another node; with 5 %, 87 did.
-///
-/// Evidence is dated one token visit before the last, or renewed some time after it arrived. A kernel that isn't `exact`
-/// removes an address up to two seconds early: it counts whole seconds, and may be one late.
-pub(super) fn default_lease(timing: &Timing, exact: bool, nodes: usize) -> OwnLease {
-    // With two nodes, no third one confirms that the other is gone, so the ring waits twice as long for it.
-    let alone = match nodes {
-        2 => timing.detection().suspect_timeout,
-        _ => Duration::ZERO,
-    };
-    let lease = |more| {
-        let kept = timing.outage() + alone + more + timing.join() * 3 + GRAIN;
-        let lease = kept + timing.rest().max(kept / (RENEWALS - 1));
-        if exact {
-            return lease;
-        }
-        let lease = lease + Duration::from_secs(2);
-        let started = u64::from(lease.subsec_nanos() > 0);
-        Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
-    };
-    OwnLease {
-        usual: lease(Duration::ZERO),
-        with_corosync: lease(timing.token()),
-    }
-}
-
-/// Returns the default lease in a cluster whose nodes all run this program. They notice a dead host early, and vouch for a holder
-/// while the token is missing, so it only covers the time without a ring: suspects' time to answer and three lost JOINs. `None` if nodes
-/// can't vouch or a lease wouldn't be shorter.
-pub(super) fn brief(timing: &Timing, vouches: bool) -> Option<Duration> {
-    let Detection {
-        unreachable,
-        suspect_timeout,
-        ..
-    } = *timing.detection();
-    if !vouches || unreachable.is_zero() || suspect_timeout.is_zero() {
-        return None;
-    }
-    let kept = suspect_timeout + timing.join() * 3 + GRAIN;
-    // An idle ring's evidence, up to two rests old, must not be older than half of it.
-    let brief = (kept + kept / (VOUCH_REQUESTS - 1)).max(timing.rest() * 9 / 2);
-    Some(brief).filter(|brief| *brief < default_lease(timing, true, 3).usual)
-}
 
 /// The longest leases that other nodes may hold.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OtherLeases {
     pub(super) lease: Duration,
-    /// The lease option isn't set, so nodes that can give brief leases do.
+    /// The lease option isn't set, so nodes keep their promises.
     pub(super) is_default: bool,
 }
 
@@ -102,10 +34,24 @@ pub fn wait_of(lease: Duration) -> Duration {
 struct Held {
     /// `None` before the first renewal of a resource that was found here.
     until: Option<Instant>,
+    /// The latest end that the executor may have set, confirmed or not.
+    asked: Option<Instant>,
     /// A renewal is in progress.
     renewing: bool,
     /// The resource is being started, which may take longer than its first lease. Only the executor knows whether it is here.
     starting: bool,
+}
+
+impl Held {
+    /// Returns true if the end should be moved to `until`, by a lease of this length.
+    fn is_due(&self, now: Instant, until: Instant, lease: Duration) -> bool {
+        // Compare with the end that the executor has confirmed, since it may not have carried out a request.
+        let lengthens = self
+            .until
+            .is_none_or(|old| until > old + lease / (2 * RENEWALS));
+        let shortens = !self.starting && self.asked > Some(until) && until > now + lease / 2;
+        !self.renewing && (lengthens && until > now || shortens)
+    }
 }
 
 /// This node's ring and leases, and when the leases of absent nodes end.
@@ -117,18 +63,20 @@ pub(super) struct Leases {
     unknown: Duration,
     /// Nodes that have reported their lease.
     known: BTreeSet<NodeId>,
-    /// Nodes that give only brief leases by default, since when, and their length.
-    brief: BTreeMap<NodeId, (Instant, Duration)>,
+    /// The longest default lease of each node that has promised one.
+    promised: BTreeMap<NodeId, Duration>,
     /// Until then, leases of this length were given.
     longer: Option<(Instant, Duration)>,
-    /// When this node sent the last vouch request that a majority answered.
+    /// Evidence that only renews: the last time at which a majority was with this node, by vouchers or on a ring whose quorum isn't
+    /// known yet.
     vouched: Option<Instant>,
     /// All nodes that are or were in the nodelist. A removed node may still have a lease.
     nodes: Vec<NodeId>,
     /// The installed ring.
     ring: Option<(RingId, Vec<NodeId>)>,
-    /// True if that ring may act.
+    /// True if that ring may act; and if it has more than half of all votes, which excludes another quorate one.
     quorate: bool,
+    is_majority: bool,
     /// The ring of the last token, and when the token was accepted.
     last: Option<(RingId, Instant)>,
     /// The last evidence, and the ring it came from.
@@ -141,7 +89,10 @@ pub(super) struct Leases {
     /// joining node may have let them start again.
     revoked: BTreeMap<NodeId, (AttemptId, Option<Instant>)>,
     held: BTreeMap<String, Held>,
-    renew_at: Instant,
+    /// Resources that no longer count as held but may still be there, with the latest end of their leases.
+    released: BTreeMap<String, Instant>,
+    /// The last renewal and its length; `None` if a new resource needs one at once.
+    renewed_at: Option<(Instant, Duration)>,
 }
 
 impl Leases {
@@ -149,21 +100,23 @@ impl Leases {
     pub(super) fn new(nodes: Vec<NodeId>, timing: &Timing, now: Instant) -> Self {
         Self {
             start: now,
-            unknown: wait_of(default_lease(timing, false, 2).with_corosync),
+            unknown: wait_of(Lengths::new(timing, false, 2).limit),
             known: BTreeSet::new(),
-            brief: BTreeMap::new(),
+            promised: BTreeMap::new(),
             longer: None,
             vouched: None,
             nodes,
             ring: None,
             quorate: false,
+            is_majority: false,
             last: None,
             evidence: None,
             seen: BTreeMap::new(),
             silent: BTreeMap::new(),
             revoked: BTreeMap::new(),
             held: BTreeMap::new(),
-            renew_at: now,
+            released: BTreeMap::new(),
+            renewed_at: None,
         }
     }
 
@@ -173,7 +126,7 @@ impl Leases {
         self.nodes.extend(new);
         self.unknown = self
             .unknown
-            .max(wait_of(default_lease(timing, false, 2).with_corosync));
+            .max(wait_of(Lengths::new(timing, false, 2).limit));
     }
 
     /// Processes the token's last visits. Call this after every input to the ring. Returns true if they may extend a lease.
@@ -186,9 +139,13 @@ impl Leases {
         }
         self.last = Some((visits.ring_id, visits.accepted));
         let installed = self.ring.as_ref().map(|(ring, _)| *ring);
-        if self.quorate && installed == Some(visits.ring_id) {
-            let previous = visits.previous.map(|at| (visits.ring_id, at));
-            self.evidence = previous.or(self.evidence);
+        match visits
+            .previous
+            .filter(|_| installed == Some(visits.ring_id))
+        {
+            Some(at) if self.quorate => self.evidence = Some((visits.ring_id, at)),
+            Some(at) if self.is_majority => self.on_vouched(at),
+            _ => {}
         }
         before != (self.last, self.evidence)
     }
@@ -211,11 +168,11 @@ impl Leases {
             self.close(last);
         }
         self.ring = Some((ring, members.to_vec()));
-        self.quorate = false;
+        (self.quorate, self.is_majority) = (false, false);
         self.revoked.clear();
         if joined {
-            // An absent node may have been restarted on a ring without this one.
-            self.brief.clear();
+            // A node may have changed its promise on a ring without this one. Members repeat theirs.
+            self.promised.clear();
         }
         for node in self.nodes.iter().filter(|node| !members.contains(node)) {
             let seen = self.seen.get(node).copied().unwrap_or(self.start);
@@ -225,9 +182,14 @@ impl Leases {
         }
     }
 
+    /// The installed ring has more than half of all votes. Its tokens renew leases while its services are synchronised.
+    pub(super) fn on_majority(&mut self) {
+        self.is_majority = true;
+    }
+
     /// Sets whether the installed ring is quorate.
     pub(super) fn on_quorum(&mut self, quorate: bool) {
-        self.quorate = quorate;
+        (self.quorate, self.is_majority) = (quorate, false);
     }
 
     /// A member left the group. If it is still on the ring, it was restarted, and its evidence may be as recent as now.
@@ -237,7 +199,7 @@ impl Leases {
             .as_ref()
             .is_some_and(|(_, members)| members.contains(&node));
         if here {
-            self.brief.remove(&node);
+            self.promised.remove(&node);
             self.silent.insert(node, now);
         }
     }
@@ -247,24 +209,20 @@ impl Leases {
         self.known.insert(node);
     }
 
-    /// A node's default leases are this short from now on.
-    pub(super) fn on_brief(&mut self, now: Instant, node: NodeId, lease: Duration) {
-        self.brief.entry(node).or_insert((now, lease));
+    /// A node has promised that its default leases are this short, or has withdrawn its promise.
+    pub(super) fn on_terms(&mut self, node: NodeId, promise: Option<Duration>) {
+        match promise {
+            Some(length) => self.promised.insert(node, length),
+            None => self.promised.remove(&node),
+        };
     }
 
-    /// A node's default leases may be of any length.
-    pub(super) fn forget_brief(&mut self, node: NodeId) {
-        self.brief.remove(&node);
-    }
-
-    /// All members know that the lease was changed from `before` to `lease`.
-    pub(super) fn on_option(&mut self, now: Instant, before: Duration, lease: Duration) {
-        if before > lease {
-            self.longer = Some((
-                now,
-                before.max(self.longer.map_or(before, |(_, longer)| longer)),
-            ));
-        }
+    /// All members know that the option was changed from `before`: leases of that length may still be running.
+    pub(super) fn on_option(&mut self, now: Instant, before: Duration) {
+        let longer = self
+            .longer
+            .filter(|(at, longer)| now < *at + wait_of(*longer));
+        self.longer = Some((now, longer.map_or(before, |(_, longer)| longer.max(before))));
     }
 
     /// A member vouched for an absent node at this time.
@@ -307,10 +265,8 @@ impl Leases {
             self.unknown
         };
         let wait = wait_of(others.lease).max(unknown);
-        let brief = self.brief.get(&node).filter(|_| others.is_default);
-        let mut over = brief.map_or(silent + wait, |&(since, lease)| {
-            (silent + wait_of(lease)).max(silent.min(since) + wait)
-        });
+        let promised = self.promised.get(&node).filter(|_| others.is_default);
+        let mut over = silent + promised.map_or(wait, |lease| wait_of(*lease));
         if let Some((until, longer)) = self.longer {
             over = over.max(silent.min(until) + wait_of(longer));
         }
@@ -357,26 +313,41 @@ impl Leases {
     }
 
     /// The executor was asked to start a resource. Its lease is renewed from now on.
-    pub(super) fn begin(&mut self, now: Instant, resource: &str, until: Instant) {
+    pub(super) fn begin(&mut self, resource: &str, until: Instant) {
         let held = Held {
             until: Some(until),
+            asked: Some(until),
             renewing: false,
             starting: true,
         };
         self.held.insert(resource.to_string(), held);
-        self.renew_at = now;
+        self.renewed_at = None;
     }
 
     /// A resource is held from now on. `until` is `None` if it was found here.
-    pub(super) fn hold(&mut self, now: Instant, resource: &str, until: Option<Instant>) {
+    pub(super) fn hold(&mut self, resource: &str, until: Option<Instant>) {
         let held = self.held.entry(resource.to_string()).or_insert(Held {
             until,
+            asked: until,
             renewing: false,
             starting: false,
         });
         held.starting = false;
         held.until = held.until.max(until);
-        self.renew_at = now;
+        held.asked = held.asked.max(until);
+        self.renewed_at = None;
+    }
+
+    /// Returns true if no lease ends later than `length` after the last evidence.
+    pub(super) fn end_within(&self, length: Duration) -> bool {
+        let is_within = |held: &Held| held.until.is_some() && held.asked <= self.until(length);
+        let has_ended = |end: &Instant| Some(*end) <= self.until(length);
+        self.held.values().all(is_within) && self.released.values().all(has_ended)
+    }
+
+    /// Returns true if a lease of this length from the last evidence has more than half of its time left.
+    pub(super) fn is_fresh(&self, now: Instant, length: Duration) -> bool {
+        self.until(length / 2) > Some(now)
     }
 
     /// Returns true if anything is held on a lease or being started.
@@ -398,35 +369,62 @@ impl Leases {
 
     /// A resource is no longer held.
     pub(super) fn release(&mut self, resource: &str) {
+        if let Some(held) = self.held.remove(resource) {
+            // What was found here has the lease of an earlier process.
+            let end = held.until.and(held.asked);
+            self.keep_end(resource, end.unwrap_or(self.start + self.unknown));
+        }
+    }
+
+    fn keep_end(&mut self, resource: &str, end: Instant) {
+        let evidence = self.until(Duration::ZERO);
+        self.released.retain(|_, end| Some(*end) > evidence);
+        let kept = self.released.entry(resource.to_string()).or_insert(end);
+        *kept = end.max(*kept);
+    }
+
+    /// The executor has found or made sure that a resource isn't here.
+    pub(super) fn on_gone(&mut self, resource: &str) {
         self.held.remove(resource);
+        self.released.remove(resource);
     }
 
     /// Returns the resources to renew now, with their new end.
     pub(super) fn renewals(&mut self, now: Instant, lease: Duration) -> Vec<(String, Instant)> {
-        let Some(until) = self.until(lease).filter(|_| now >= self.renew_at) else {
+        let Some(until) = self.until(lease).filter(|_| now >= self.renew_at(lease)) else {
             return Vec::new();
         };
-        let period = lease / RENEWALS;
         let mut renewals = Vec::new();
         for (resource, held) in &mut self.held {
-            // Compare with the end that the executor has confirmed, since it may not have carried out a request.
-            let is_worthwhile = held.until.is_none_or(|old| until > old + period / 2);
-            if is_worthwhile && !held.renewing && until > now {
-                held.renewing = true;
+            if held.is_due(now, until, lease) {
+                (held.renewing, held.asked) = (true, held.asked.max(Some(until)));
                 renewals.push((resource.clone(), until));
             }
         }
         if !renewals.is_empty() {
-            self.renew_at = now + period;
+            self.renewed_at = Some((now, lease));
         }
         renewals
+    }
+
+    /// Returns when leases may be renewed again: at once if their length has changed.
+    fn renew_at(&self, lease: Duration) -> Instant {
+        let last = self.renewed_at.filter(|(_, length)| *length == lease);
+        last.map_or(self.start, |(at, _)| at + lease / RENEWALS)
     }
 
     /// A renewal ended. `until` is `None` if it failed.
     pub(super) fn renewed(&mut self, resource: &str, until: Option<Instant>) {
         if let Some(held) = self.held.get_mut(resource) {
             held.renewing = false;
-            held.until = held.until.max(until);
+            match until {
+                // The start may still set its own end.
+                Some(_) if !held.starting => {
+                    (held.until, held.asked) = (until, until);
+                    self.released.remove(resource);
+                }
+                _ => held.until = held.until.max(until),
+            }
         }
     }
 
@@ -436,7 +434,7 @@ impl Leases {
         let over = self.held.iter().filter(|(_, held)| is_over(held));
         let over: Vec<_> = over.map(|(resource, _)| resource.clone()).collect();
         for resource in &over {
-            self.held.remove(resource);
+            self.release(resource);
         }
         over
     }
@@ -448,14 +446,8 @@ impl Leases {
         let renewal = lease.filter(|_| !self.held.is_empty()).and_then(|lease| {
             // Without newer evidence there is nothing to renew.
             let until = self.until(lease)?;
-            let waits = |held: &Held| {
-                !held.renewing
-                    && held
-                        .until
-                        .is_none_or(|old| until > old + lease / (2 * RENEWALS))
-            };
-            let is_worthwhile = until > now && self.held.values().any(waits);
-            is_worthwhile.then_some(self.renew_at)
+            let is_due = |held: &Held| held.is_due(now, until, lease);
+            self.held.values().any(is_due).then(|| self.renew_at(lease))
         });
         [ends, renewal].into_iter().flatten().min()
     }
@@ -488,6 +480,7 @@ mod tests {
             ring_id: ring(seq),
             accepted: at(accepted),
             previous: previous.map(at),
+            spread: None,
         }
     }
 
@@ -502,7 +495,6 @@ mod tests {
         }
     }
 
-    /// Timers with a default lease shorter than [`LEASE`].
     fn timing() -> Timing {
         let keys = TimingKeys {
             token: Some(1000),
@@ -516,6 +508,9 @@ mod tests {
     fn on_a_ring() -> Leases {
         let mut leases = Leases::new(ids(&[1, 2, 3]), &timing(), at(0));
         leases.on_ring(at(500), ring(4), &ids(&[1, 2, 3]), true);
+        for node in ids(&[1, 2, 3]) {
+            leases.on_introduced(node);
+        }
         leases.on_quorum(true);
         leases.on_visits(visits(4, Some(900), 1000));
         leases
@@ -578,7 +573,7 @@ mod tests {
     #[test]
     fn unrenewed_lease_lapses() {
         let mut leases = on_a_ring();
-        leases.hold(at(1000), "ClusterIP", leases.until(LEASE));
+        leases.hold("ClusterIP", leases.until(LEASE));
         leases.on_visits(visits(4, Some(2000), 2100));
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
@@ -598,14 +593,14 @@ mod tests {
     #[test]
     fn slow_start_is_renewed() {
         let mut leases = on_a_ring();
-        leases.begin(at(1000), "ClusterIP", at(5900));
+        leases.begin("ClusterIP", at(5900));
         leases.on_visits(visits(4, Some(2000), 2100));
         let renewals = leases.renewals(at(2100), LEASE);
         assert_eq!(renewals, vec![("ClusterIP".to_string(), at(7000))]);
         leases.renewed("ClusterIP", Some(at(7000)));
         assert!(!leases.is_held("ClusterIP"));
         assert_eq!(leases.lapsed(at(9000)), Vec::<String>::new());
-        leases.hold(at(6000), "ClusterIP", Some(at(5900)));
+        leases.hold("ClusterIP", Some(at(5900)));
         assert_eq!(leases.held().next(), Some(("ClusterIP", Some(at(7000)))));
         assert_eq!(leases.lapsed(at(7000)), ["ClusterIP"]);
     }
@@ -614,10 +609,9 @@ mod tests {
     fn first_wait_counts_from_startup() {
         let leases = Leases::new(ids(&[1, 2, 3]), &timing(), at(50));
         let free = leases.free_at(None, &ids(&[1]), others(LEASE));
-        assert_eq!(free, Some(at(50) + wait_of(LEASE)));
-        let short = Duration::from_secs(1);
-        let free = leases.free_at(None, &ids(&[1]), others(short));
-        assert_eq!(free, Some(at(50) + wait_of(Duration::from_secs(5))));
+        let by_seconds = Lengths::new(&timing(), false, 3).limit;
+        assert!(by_seconds > LEASE);
+        assert_eq!(free, Some(at(50) + wait_of(by_seconds)));
         assert_eq!(leases.until(LEASE), None);
     }
 
@@ -633,29 +627,33 @@ mod tests {
     }
 
     #[test]
-    fn lease_outlasts_loss_of_another_node() {
-        let millis = |token, coefficient, exact| {
-            let keys = TimingKeys {
-                token,
-                token_coefficient: coefficient,
-                ..TimingKeys::default()
-            };
-            let timing = Timing::resolve(&keys, 3).unwrap();
-            let timings = [&timing, &timing.clone().as_corosync()];
-            timings.map(|timing| default_lease(timing, exact, 3).usual.as_millis())
-        };
-        assert_eq!(millis(None, None, false), [5000, 11_000]);
-        assert_eq!(millis(Some(1000), Some(0), false), [4000, 5000]);
-        assert_eq!(millis(None, None, true), [2668, 8915]);
-        assert_eq!(millis(Some(1000), Some(0), true), [1150, 2580]);
+    fn a_promise_shortens_the_wait_until_any_node_joins() {
+        let mut leases = on_a_ring();
+        let (held, short) = (BTreeSet::from([NodeId(3)]), Duration::from_secs(1));
+        leases.on_terms(NodeId(3), Some(short));
+        leases.on_ring(at(1100), ring(8), &ids(&[1, 2]), false);
+        let free = |leases: &Leases| leases.free_at(Some(&held), &[], others(LEASE));
+        assert_eq!(free(&leases), Some(at(1000) + wait_of(short)));
+        leases.on_ring(at(1200), ring(12), &ids(&[1, 2]), true);
+        assert_eq!(free(&leases), Some(at(1200) + wait_of(LEASE)));
+    }
 
-        let keys = TimingKeys {
-            token: Some(1000),
-            ..TimingKeys::default()
-        };
-        let timing = Timing::resolve(&keys, 2).unwrap();
-        let lease = default_lease(&timing, true, 2);
-        let loss = timing.outage() + timing.detection().suspect_timeout;
-        assert!(lease.usual > loss && lease.with_corosync > loss + timing.token());
+    #[test]
+    fn a_lease_is_only_short_once_the_executor_has_confirmed_it() {
+        let (mut leases, short) = (on_a_ring(), Duration::from_secs(1));
+        leases.hold("ClusterIP", leases.until(LEASE));
+        assert!(!leases.end_within(short));
+        let renewals = leases.renewals(at(1000), short);
+        assert_eq!(renewals, vec![("ClusterIP".to_string(), at(1900))]);
+        leases.renewed("ClusterIP", None);
+        assert!(!leases.end_within(short));
+        leases.renewals(at(1500), short);
+        leases.renewed("ClusterIP", Some(at(1900)));
+        assert!(leases.end_within(short));
+        leases.renewals(at(1900), LEASE);
+        leases.release("ClusterIP");
+        assert!(!leases.end_within(short), "it is being stopped");
+        leases.on_gone("ClusterIP");
+        assert!(leases.end_within(short));
     }
 }

@@ -12,7 +12,8 @@
 //! [`Output`]s.
 //!
 //! `shared` is the shared state, `membership` brings members to the same state, `plan` computes the steps that follow from it,
-//! `transition` carries them out, `local` runs this node's actions, `lease` tracks how long it may hold resources, and
+//! `transition` carries them out, `local` runs this node's actions, `lease` tracks how long it may hold resources,
+//! `lease_length` how long a lease should be, and
 //! `fencing` fences nodes. All members compute the same results. The member that tools call the DC announces what needs a
 //! single sender (the time, overdue actions), and reports.
 //!
@@ -38,7 +39,9 @@ mod instances;
 mod intent;
 mod io;
 mod lease;
+mod lease_length;
 mod leaving;
+mod lengths;
 mod local;
 mod loops;
 mod maintenance;
@@ -90,7 +93,8 @@ pub use fencing::{NotFencedReason, PastFencing};
 pub use graph::{Graph, Limits, Progress, Step, Transition, Work};
 pub use history::{History, Record};
 pub use io::{AbandonReason, Event, Input, Output, Settings};
-pub use lease::{LEASE_MIN, wait_of};
+pub use lease::wait_of;
+pub use lengths::LEASE_MIN;
 pub use message::FEATURE;
 pub use nodelist::Nodelist;
 pub use options::{OptionError, check_meta, check_option, meta_names, option_names};
@@ -102,8 +106,10 @@ pub use ticket::Ticket;
 pub use unplugged::{UNPLUGGED, UNPLUGGED_BAN};
 pub use vouch::datagram_name;
 
-use lease::{Leases, OwnLease};
+use lease::Leases;
+use lease_length::LeaseLength;
 use leaving::Leaving;
+use lengths::Lengths;
 use local::Local;
 use membership::View;
 use message::{GROUP, Message, PID, Parts};
@@ -168,12 +174,7 @@ pub struct Manager {
     #[cfg_attr(feature = "snapshot", serde(default))]
     started: Instant,
     now: Instant,
-    /// This node's default lease.
-    own_lease: OwnLease,
-    /// This node's brief lease; see [`lease::brief`].
-    own_brief: Option<Duration>,
-    /// The brief lease that is this node's default from now on.
-    brief: Option<Duration>,
+    lease_length: LeaseLength,
     vouching: Vouching,
     /// Time that corosync takes to declare a lost node failed. A node that is back by then isn't fenced.
     late: Duration,
@@ -189,6 +190,8 @@ pub struct Manager {
     ring_since: Instant,
     ring_members: Vec<NodeId>,
     synchronised: bool,
+    /// Resources whose lease has expired while this node kept its place among services. They aren't reported as stopped yet.
+    suspended: BTreeSet<String>,
     quorate: bool,
     /// Nodes that joined with this ring. One that isn't in the group may know other holders of resources.
     #[cfg_attr(feature = "snapshot", serde(rename = "strangers"))]
@@ -274,12 +277,11 @@ impl Manager {
         let name = nodes.name(me);
         let base = settings.base.unwrap_or_default();
         let stored = base.mark();
-        let own_lease = lease::default_lease(timing, settings.exact_leases, nodes.names.len());
-        let vouching = Vouching::new(nodes.votes);
-        let own_brief = lease::brief(timing, settings.exact_leases && vouching.is_possible());
+        let lengths = Lengths::new(timing, settings.exact_leases, nodes.names.len());
+        let lease_length = LeaseLength::new(lengths);
         let shared = SharedState {
             base,
-            lease: own_lease.usual,
+            lease: lease_length.terms.limit,
             ..SharedState::default()
         };
         Self {
@@ -287,10 +289,8 @@ impl Manager {
             unix_at_zero: settings.unix_at_zero,
             started: now,
             now,
-            own_lease,
-            own_brief,
-            brief: None,
-            vouching,
+            lease_length,
+            vouching: Vouching::new(nodes.votes),
             late: fencing::late(timing),
             tickets: tickets::Tickets::new(settings.secret),
             hosts: nodes.hosts,
@@ -298,6 +298,7 @@ impl Manager {
             ring_since: now,
             ring_members: Vec::new(),
             synchronised: false,
+            suspended: BTreeSet::new(),
             quorate: false,
             joined: Vec::new(),
             newcomers: Newcomers::default(),
@@ -340,8 +341,7 @@ impl Manager {
         }
     }
 
-    /// Applies a changed nodelist or timers; `settings` are those it was created with. Leases may grow with the next membership,
-    /// but never shrink.
+    /// Applies a changed nodelist or timers; `settings` are those it was created with. Leases follow.
     pub fn reconfigure(
         &mut self,
         settings: &Settings,
@@ -353,10 +353,8 @@ impl Manager {
             hosts,
             votes,
         } = nodes.into();
-        self.own_lease = lease::default_lease(timing, settings.exact_leases, names.len());
+        self.lease_length.lengths = Lengths::new(timing, settings.exact_leases, names.len());
         self.vouching.reconfigure(votes);
-        let vouches = self.vouching.is_possible();
-        self.own_brief = lease::brief(timing, settings.exact_leases && vouches);
         self.late = fencing::late(timing);
         self.leases.reconfigure(names.keys().copied(), timing);
         self.hosts = hosts;
@@ -452,10 +450,26 @@ impl Manager {
         self.leases.held()
     }
 
-    /// Lease duration for addresses; `None` if they are held until they are stopped.
+    /// The longest lease of any member; `None` if addresses are held until they are stopped. See [`Manager::hold_lease`].
     #[must_use]
     pub fn lease(&self) -> Option<Duration> {
-        options::lease(&self.shared.base, self.shared.lease)
+        options::lease(&self.shared.base, self.shared.lease, self.shared.lease_min)
+    }
+
+    /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
+    /// fence devices. They need a [patient](ringwright_totem::ring::Mode) ring.
+    #[must_use]
+    pub fn has_services(&self) -> bool {
+        let (base, found) = (&self.shared.base, self.shared.base.dependents());
+        // A deleted service runs until it is stopped.
+        let is_service = |(id, it): (&String, &History)| {
+            let is_other =
+                it.agent.is_address() || it.agent.is_device() || it.agent.is_health_check();
+            !is_other && !found.leased.contains(base_id(id)) && it.may_hold()
+        };
+        found.has_services
+            || self.own.resources.iter().any(is_service)
+            || !found.leased.is_empty() && !options::has_leases(base)
     }
 
     /// Reasons why there is no plan, or why parts of it can't be carried out. Empty if all is well.
@@ -601,7 +615,7 @@ impl Manager {
             || self.outbox_bytes > OUTBOX_MAX
         {
             Some(ChangeError::TooMany { limit: CHANGES_MAX })
-        } else if lacks_quorum && !self.newcomers.defers_changes() {
+        } else if lacks_quorum && !self.defers_changes() {
             Some(ChangeError::NoQuorum)
         } else {
             self.refuse(&change)

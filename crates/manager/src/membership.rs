@@ -8,13 +8,13 @@ use core::time::Duration;
 
 use bytes::Bytes;
 use ringwright_totem::group;
-use ringwright_totem::ring::{Configuration, Visits};
+use ringwright_totem::ring::{Configuration, Ring};
 use ringwright_totem::wire::service::cpg::Reason;
 
 use super::change::ChangeError;
 use super::codec::Reader;
 use super::io::Event;
-use super::message::{FEATURE, GROUP, Hello, InFlight, Message, PID, ViewId};
+use super::message::{FEATURE, FEATURE_MIN, GROUP, Hello, InFlight, Message, PID, ViewId};
 use super::shared::SharedState;
 use super::status::{NodeStatus, Presence};
 use super::stored_cib::CibVersion;
@@ -35,9 +35,6 @@ pub(super) struct View {
     /// The member whose state all adopt, once all have introduced themselves.
     owner: Option<NodeId>,
     pub(super) settled: bool,
-    /// Members that give only brief leases by default, with their length. A member announces this by storing the
-    /// configuration.
-    pub(super) brief: BTreeMap<NodeId, Duration>,
     /// Messages that arrived after their sender's introduction, but before the members settled.
     late: VecDeque<(NodeId, Message)>,
     pub(super) quorate: BTreeMap<NodeId, bool>,
@@ -57,7 +54,6 @@ impl View {
             hellos: BTreeMap::new(),
             owner: None,
             settled: false,
-            brief: BTreeMap::new(),
             late: VecDeque::new(),
             quorate: BTreeMap::new(),
             stored: BTreeMap::new(),
@@ -115,7 +111,8 @@ fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     )
 }
 
-/// Time that a node which starts alone waits for other nodes before it changes anything. By then it has joined them, if it can.
+/// Time that a node which starts alone waits for other nodes before it changes anything. By then it has joined them, if it can. Longer
+/// timers lengthen it.
 const START: Duration = Duration::from_secs(10);
 
 impl Manager {
@@ -129,7 +126,7 @@ impl Manager {
         }
         let base = &self.shared.base;
         let until = if self.last_quorate_ring == 0 {
-            Some(self.started + START)
+            Some(self.started + START.max(self.late))
         } else {
             let is_fenced = options::fences(base) && primitive::has_device(base.document());
             is_fenced.then(|| self.ring_since + self.late / 2)
@@ -137,10 +134,19 @@ impl Manager {
         until.filter(|until| self.now < *until)
     }
 
-    /// Handles a visit of the token.
-    pub fn on_visits(&mut self, now: Instant, visits: Visits) {
+    /// Looks for a visit of the token. Call this after every input to the ring.
+    pub fn on_visits(&mut self, now: Instant, ring: &Ring) {
+        let Some(visits) = ring.visits() else {
+            return;
+        };
         self.now = now;
         let is_news = self.leases.on_visits(visits);
+        if is_news {
+            self.lease_length.conditions = ring.conditions();
+            if self.leases.evidence_of(self.ring).is_some() {
+                self.adapt_lease_length(visits);
+            }
+        }
         if self.local.waits() {
             self.begin_local();
         }
@@ -177,14 +183,14 @@ impl Manager {
             .collect();
         self.leases
             .on_ring(now, *ring_id, members, !joined.is_empty());
-        self.newcomers.on_ring(now, members, &joined);
-        if let Some(view) = self.view.as_mut().filter(|_| !joined.is_empty()) {
-            // Members give longer leases again if the new node runs corosync.
-            view.brief.clear();
+        if self.vouching.is_majority(members) {
+            self.leases.on_majority();
         }
         if !joined.is_empty() {
             self.tickets.on_joined(now);
+            self.give_up_suspended();
         }
+        self.newcomers.on_ring(now, members, &joined);
         self.joined = joined;
         self.spare_returned();
     }
@@ -193,8 +199,12 @@ impl Manager {
     pub fn on_synchronised(&mut self, now: Instant) {
         self.now = now;
         self.synchronised = true;
-        self.newcomers.on_synchronised(now);
+        self.newcomers
+            .on_synchronised(now, self.lease_length.conditions.delay);
         self.end_wait_for_newcomers();
+        if !self.quorate && self.is_settled() {
+            self.resend_changes();
+        }
         if self.is_settled() && self.dc() == Some(self.me) && !self.spared.is_empty() {
             // A corosync node doesn't change the membership, but fencing depends on whether it is online.
             self.send(&Message::Tick { now: self.unix() });
@@ -205,6 +215,9 @@ impl Manager {
     pub fn on_quorum(&mut self, now: Instant, quorate: bool) {
         self.now = now;
         self.leases.on_quorum(quorate || self.ignores_quorum());
+        if !quorate {
+            self.give_up_suspended();
+        }
         let is_quorate = quorate && self.quorate || self.newcomers.on_quorum(quorate);
         self.set_quorate(is_quorate);
         self.greet();
@@ -222,7 +235,6 @@ impl Manager {
                 self.grant_quorum();
             }
         }
-        self.lengthen_leases();
         self.greet();
         if self.newcomers.ends_deferral(self.now) && self.is_settled() {
             self.resend_changes();
@@ -345,14 +357,6 @@ impl Manager {
             .filter(|node| !view.id.members.contains(node))
             .count()
             > 0;
-        let outside = self.ring_members.iter();
-        let mut outside = outside.filter(|node| !view.id.members.contains(node));
-        let only_votes = outside.any(|node| !joined.clone().any(|it| it == node));
-        let lease = if only_votes {
-            self.own_lease.with_corosync
-        } else {
-            self.own_lease.usual
-        };
         let CibVersion {
             admin_epoch,
             epoch,
@@ -368,7 +372,8 @@ impl Manager {
             quorate: self.quorate,
             blind,
             now: self.unix(),
-            lease,
+            lease: self.lease_length.terms,
+            lease_min: self.lease_length.lengths.fast,
             own: self.own.clone(),
             in_flight: self
                 .local
@@ -378,8 +383,6 @@ impl Manager {
                 .collect(),
             jobs: u32::try_from(self.local.jobs()).unwrap_or(u32::MAX),
             listed: self.listed.clone(),
-            brief: self.own_brief,
-            is_brief: self.brief.is_some() && self.newcomers.is_empty(),
             promises: self.vouching.promises(self.now),
         };
         self.send(&Message::Hello(hello));
@@ -396,12 +399,16 @@ impl Manager {
                 self.stop_all();
                 "it runs a newer, incompatible version"
             }
+            Some(feature) if feature < FEATURE_MIN => "it runs an older, incompatible version",
             _ => "it is malformed",
         };
         self.event(Event::Dropped { from, why });
     }
 
     fn on_message(&mut self, from: NodeId, message: Message) {
+        if let Message::Lease(terms) | Message::Hello(Hello { lease: terms, .. }) = message {
+            self.on_lease_terms(from, terms);
+        }
         let Some(view) = &mut self.view else {
             return;
         };
@@ -501,7 +508,6 @@ impl Manager {
             self.shared.possible_holders.unknown(BTreeSet::new());
         }
         self.joined.clear();
-        self.shorten_leases(&mut view);
         let dc = view.id.members.first().copied();
         let survivors = self.survivors(&view);
         let names = self.shared.names();
@@ -514,7 +520,8 @@ impl Manager {
                 }
             }
             self.shared.nodes.insert(*node, status);
-            self.shared.lease = self.shared.lease.max(hello.lease.min(options::TIME_MAX));
+            self.raise_lease_limit(hello.lease.limit);
+            self.shared.lease_min = self.shared.lease_min.max(hello.lease_min);
             self.leases.on_introduced(*node);
             for (holder, ago) in &hello.promises {
                 let now = self.now.as_nanos();
@@ -597,42 +604,6 @@ impl Manager {
         found
     }
 
-    /// Once all nodes of the nodelist run this program together, each can vouch for the other members, and default leases become brief.
-    fn shorten_leases(&mut self, view: &mut View) {
-        let are_all_here = view.id.members.iter().eq(self.listed.keys());
-        let is_whole = are_all_here && self.ring_members == view.id.members;
-        let may = is_whole && view.hellos.values().all(|hello| hello.brief.is_some());
-        if may && self.brief.is_none() {
-            self.brief = self.own_brief;
-        }
-        for (node, hello) in &view.hellos {
-            if !hello.is_brief {
-                self.leases.forget_brief(*node);
-            }
-            if let Some(brief) = hello.brief.filter(|_| may || hello.is_brief) {
-                view.brief.insert(*node, brief);
-            }
-        }
-    }
-
-    /// Returns to the usual leases beside a node without a manager, which neither vouches nor forms rings as fast. All members must have
-    /// stopped assuming brief ones: they did when this ring was installed, or before they reported the configuration as stored.
-    pub(super) fn lengthen_leases(&mut self) {
-        let has_voter = !self.newcomers.is_empty() && !self.newcomers.are_awaited();
-        let Some(view) = self
-            .view
-            .as_ref()
-            .filter(|_| has_voter && self.synchronised)
-        else {
-            return;
-        };
-        let base = &self.shared.base;
-        let is_known = view.is_stored((base.term(), base.version().configured()));
-        if is_known && view.is_quorate() && !view.brief.contains_key(&self.me) {
-            self.brief = None;
-        }
-    }
-
     fn report_settled(&mut self) {
         if let (Some(view), Some(dc)) = (&self.view, self.dc()) {
             let members = view.id.members.clone();
@@ -643,6 +614,11 @@ impl Manager {
                 dc,
             });
         }
+    }
+
+    /// Returns true if quorum may be on its way. Between distant sites a new ring takes seconds to count its votes.
+    pub(super) fn defers_changes(&self) -> bool {
+        !self.synchronised || self.newcomers.defers_changes()
     }
 
     pub(super) fn resend_changes(&mut self) {
@@ -660,7 +636,7 @@ impl Manager {
                     asked.progress = AskedProgress::Queued;
                 }
                 self.send(&Message::Change { id, change });
-            } else if !self.newcomers.defers_changes() {
+            } else if !self.defers_changes() {
                 self.answer(id, Err(ChangeError::NoQuorum));
             }
         }

@@ -17,6 +17,8 @@ use crate::{NodeId, RingId};
 
 /// Version of these messages. Members below the highest version get no resources.
 pub const FEATURE: u32 = 6;
+/// The oldest version that this one can work with: earlier ones don't say how long their leases are.
+pub(super) const FEATURE_MIN: u32 = 6;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -42,6 +44,16 @@ pub(super) struct ViewId {
 /// An action in progress: the resource and the operation. `None` for a fencing.
 pub(super) type InFlight = Option<(String, Operation)>;
 
+/// What a node says about its default leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct LeaseTerms {
+    /// None will be longer than this.
+    pub(super) limit: Duration,
+    /// Until it says otherwise, none ends later than this after its evidence. `None` while leases of an earlier process may.
+    pub(super) promise: Option<Duration>,
+}
+
 /// A member's introduction to a new membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -61,8 +73,9 @@ pub(super) struct Hello {
     pub(super) blind: bool,
     /// The member's clock, in seconds since 1970.
     pub(super) now: u64,
-    /// The member's default lease.
-    pub(super) lease: Duration,
+    /// The member's default leases, and the shortest that an option may set.
+    pub(super) lease: LeaseTerms,
+    pub(super) lease_min: Duration,
     /// The member's status.
     pub(super) own: NodeStatus,
     /// Attempts in progress.
@@ -71,9 +84,6 @@ pub(super) struct Hello {
     pub(super) jobs: u32,
     /// Names of all nodes in its nodelist.
     pub(super) listed: BTreeMap<NodeId, String>,
-    /// The member's brief lease, if it can give any, and whether it already gives only such leases by default.
-    pub(super) brief: Option<Duration>,
-    pub(super) is_brief: bool,
     /// Nodes for which the member has vouched, and how long ago.
     pub(super) promises: Vec<(NodeId, Duration)>,
 }
@@ -89,6 +99,8 @@ pub(super) enum Message {
     },
     /// The sender's quorum state changed.
     Quorate(bool),
+    /// The sender's default leases change.
+    Lease(LeaseTerms),
     /// A change, with the id given by the sender.
     Change {
         id: u64,
@@ -151,9 +163,18 @@ impl ViewId {
     }
 }
 
-/// Rounds down, so that a promise isn't older than it was.
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+impl LeaseTerms {
+    fn encode(self, w: &mut Writer) {
+        w.millis(self.limit);
+        w.option(self.promise, Writer::millis);
+    }
+
+    fn decode(r: &mut Reader<'_>) -> Option<Self> {
+        Some(Self {
+            limit: r.millis()?,
+            promise: r.option(Reader::millis)?,
+        })
+    }
 }
 
 impl Hello {
@@ -169,7 +190,8 @@ impl Hello {
         w.bool(self.quorate);
         w.bool(self.blind);
         w.u64(self.now);
-        w.u64(millis(self.lease));
+        self.lease.encode(w);
+        w.millis(self.lease_min);
         self.own.encode(w);
         w.len(self.in_flight.len());
         for (attempt, begun) in &self.in_flight {
@@ -185,19 +207,16 @@ impl Hello {
             w.u32(node.0);
             w.text(name);
         }
-        w.unused();
-        w.u64(self.brief.map_or(0, millis));
-        w.bool(self.is_brief);
         w.len(self.promises.len());
         for (node, ago) in &self.promises {
             w.u32(node.0);
-            w.u64(millis(*ago));
+            w.millis(*ago);
         }
     }
 
     fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let feature = r.u32()?;
-        let mut hello = Self {
+        r.u32().filter(|feature| *feature >= FEATURE_MIN)?;
+        Some(Self {
             view: ViewId::decode(r)?,
             term: r.u64()?,
             version: [r.u64()?, r.u64()?, r.u64()?],
@@ -207,7 +226,8 @@ impl Hello {
             quorate: r.bool()?,
             blind: r.bool()?,
             now: r.u64()?,
-            lease: Duration::from_millis(r.u64()?),
+            lease: LeaseTerms::decode(r)?,
+            lease_min: r.millis()?,
             own: NodeStatus::decode(r)?,
             in_flight: r
                 .list(|r| {
@@ -219,28 +239,13 @@ impl Hello {
                 })?
                 .into_iter()
                 .collect(),
-            jobs: if feature > 1 { r.u32()? } else { 0 },
-            listed: if feature > 1 {
-                let nodes = r.list(|r| Some((NodeId(r.u32()?), r.text()?)))?;
-                nodes.into_iter().collect()
-            } else {
-                BTreeMap::new()
-            },
-            brief: None,
-            is_brief: false,
-            promises: Vec::new(),
-        };
-        if feature > 1 {
-            r.unused()?;
-        }
-        if feature > 2 {
-            hello.brief = Some(Duration::from_millis(r.u64()?)).filter(|brief| !brief.is_zero());
-            hello.is_brief = r.bool()?;
-            let promise =
-                |r: &mut Reader<'_>| Some((NodeId(r.u32()?), Duration::from_millis(r.u64()?)));
-            hello.promises = r.list(promise)?;
-        }
-        Some(hello)
+            jobs: r.u32()?,
+            listed: r
+                .list(|r| Some((NodeId(r.u32()?), r.text()?)))?
+                .into_iter()
+                .collect(),
+            promises: r.list(|r| Some((NodeId(r.u32()?), r.millis()?)))?,
+        })
     }
 }
 
@@ -248,10 +253,7 @@ impl Message {
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut w = Writer::default();
         match self {
-            Self::Hello(hello) => {
-                w.u8(0);
-                hello.encode(&mut w);
-            }
+            Self::Hello(hello) => hello.encode(w.tag(0)),
             Self::Snapshot { view, state } => {
                 w.u8(1);
                 view.encode(&mut w);
@@ -272,10 +274,7 @@ impl Message {
                 w.u64(version.0);
                 w.u64(version.1);
             }
-            Self::Report(report) => {
-                w.u8(5);
-                report.encode(&mut w);
-            }
+            Self::Report(report) => report.encode(w.tag(5)),
             Self::Overdue { step } => {
                 w.u8(6);
                 w.u32(step.0);
@@ -314,6 +313,7 @@ impl Message {
                 w.u8(12);
                 w.option(ticket.as_ref(), |w, ticket| ticket.encode(w));
             }
+            Self::Lease(terms) => terms.encode(w.tag(13)),
         }
         w.finish()
     }
@@ -358,6 +358,7 @@ impl Message {
                 off: r.list(Reader::text)?,
             },
             12 => Self::Ticket(r.option(Ticket::decode)?),
+            13 => Self::Lease(LeaseTerms::decode(r)?),
             _ => return None,
         };
         // Anything appended by a newer version is ignored.
@@ -430,12 +431,18 @@ mod tests {
         serial: 3,
     };
 
+    const TERMS: LeaseTerms = LeaseTerms {
+        limit: Duration::from_secs(5),
+        promise: Some(Duration::from_millis(460)),
+    };
+
     fn messages() -> Vec<Message> {
         let view = ViewId {
             ring: RingId::new(NodeId(1), 8),
             members: vec![NodeId(1), NodeId(3)],
         };
         vec![
+            Message::Lease(TERMS),
             Message::Hello(Hello {
                 view: view.clone(),
                 term: 4,
@@ -446,7 +453,8 @@ mod tests {
                 quorate: true,
                 blind: false,
                 now: 1_700_000_000,
-                lease: Duration::from_secs(5),
+                lease: TERMS,
+                lease_min: Duration::from_secs(2),
                 own: NodeStatus::new("primary", FEATURE),
                 in_flight: BTreeMap::from([
                     (7, Some(("ClusterIP".to_string(), Operation::Stop))),
@@ -454,8 +462,6 @@ mod tests {
                 ]),
                 jobs: 4,
                 listed: BTreeMap::from([(NodeId(1), "primary".to_string())]),
-                brief: Some(Duration::from_millis(460)),
-                is_brief: true,
                 promises: vec![(NodeId(2), Duration::from_millis(30))],
             }),
             Message::Snapshot {

@@ -11,8 +11,10 @@ use core::time::Duration;
 
 use crate::{Instant, NodeId};
 
-/// A manager joins at its node's next visit of the token. After this time, the node counts as one without a manager.
+/// A manager joins at its node's next visit of the token. After this time and so many delays of the ring, the node counts as one
+/// without a manager.
 const WAIT: Duration = Duration::from_secs(1);
+const DELAYS: u32 = 4;
 
 /// Nodes that have joined the ring, but not the group.
 #[derive(Debug, Default)]
@@ -22,6 +24,8 @@ pub(super) struct Newcomers {
     nodes: BTreeSet<NodeId>,
     /// The end of the wait for them.
     until: Option<Instant>,
+    /// The delay of the ring when it was synchronised.
+    delay: Duration,
     /// True while the ring is quorate and the manager isn't yet.
     withholds_quorum: bool,
     /// Changes aren't refused for lack of quorum before this time, by which all members have reported theirs.
@@ -39,8 +43,9 @@ impl Newcomers {
     }
 
     /// The ring's services are synchronised: only now can managers join.
-    pub(super) fn on_synchronised(&mut self, now: Instant) {
-        self.until = self.until.map(|_| now + WAIT);
+    pub(super) fn on_synchronised(&mut self, now: Instant, delay: Duration) {
+        self.delay = delay;
+        self.until = self.until.map(|_| now + WAIT + delay * DELAYS);
     }
 
     /// Ends the wait if all newcomers are in the group, or their time is up.
@@ -52,11 +57,6 @@ impl Newcomers {
     /// Returns true while a node may still bring a manager.
     pub(super) fn are_awaited(&self) -> bool {
         self.until.is_some()
-    }
-
-    /// Returns true if all nodes that joined the ring have joined the group.
-    pub(super) fn is_empty(&self) -> bool {
-        self.nodes.is_empty()
     }
 
     /// The ring is quorate or not. Returns true if a manager without quorum may gain it at once.
@@ -74,7 +74,7 @@ impl Newcomers {
     pub(super) fn grant_quorum(&mut self, now: Instant) -> bool {
         let was_withheld = core::mem::take(&mut self.withholds_quorum);
         if was_withheld {
-            self.defers_until = Some(now + WAIT);
+            self.defers_until = Some(now + WAIT + self.delay * DELAYS);
         }
         was_withheld
     }

@@ -7,12 +7,9 @@ use core::time::Duration;
 
 pub(super) use ringwright_placement::cib::parse_bool;
 
-use super::lease::LEASE_MIN;
+use super::lengths::{LEASE, LEASE_MIN};
 use super::stored_cib::StoredCib;
 use crate::resource::Action;
-
-/// The cluster option that sets the lease of addresses: a duration, `true` (the default) or `false`.
-pub(super) const LEASE: &str = "ringwright-lease";
 
 /// Maximum configurable lease. A node that is cut off blocks its address for this long.
 const LEASE_MAX: Duration = Duration::from_mins(10);
@@ -354,37 +351,37 @@ pub(super) fn duration(text: &str) -> Option<Duration> {
     Some(Duration::from_secs(number.checked_mul(seconds)?).min(TIME_MAX))
 }
 
-/// Returns the lease duration for addresses; `None` if they are held until they are stopped. `default` is the members' default
-/// lease.
-pub(super) fn lease(base: &StoredCib, default: Duration) -> Option<Duration> {
-    let Some(text) = base.option(LEASE) else {
-        return Some(default);
-    };
-    match (parse_bool(text), duration(text)) {
-        (Some(false), _) => None,
-        (None, Some(lease)) => Some(lease.max(LEASE_MIN.min(default))),
-        _ => Some(default),
-    }
+/// Returns the longest lease for addresses; `None` if they are held until they are stopped. `default` and `min` are the members' `lease` and
+/// `lease_min`.
+pub(super) fn lease(base: &StoredCib, default: Duration, min: Duration) -> Option<Duration> {
+    let configured = configured_lease(base);
+    let configured = configured.map(|lease| lease.max(LEASE_MIN.min(min)));
+    has_leases(base).then(|| configured.unwrap_or(default))
 }
 
-/// Describes a configured lease that is too short, and what applies instead.
-pub(super) fn longer_lease(base: &StoredCib, default: Duration) -> Option<String> {
+/// Returns the length that the option sets; `None` if leases are off, or the members choose it.
+pub(super) fn configured_lease(base: &StoredCib) -> Option<Duration> {
     let text = base.option(LEASE)?;
-    let lease = lease(base, default)?;
-    let is_shorter = parse_bool(text).is_none() && duration(text)? < lease;
-    is_shorter.then(|| {
-        let seconds = lease.as_secs_f32();
-        format!("{LEASE}={text}: leases last {seconds} s, the safe minimum here")
-    })
+    duration(text).filter(|_| parse_bool(text).is_none())
 }
 
-/// Returns true if members may give brief leases. Where services depend on an address, a daemon paused for less than a
-/// second would cause their restart.
-pub(super) fn is_default_lease(base: &StoredCib) -> bool {
-    let is_unset = base
-        .option(LEASE)
-        .is_none_or(|text| parse_bool(text) == Some(true));
-    is_unset && !base.dependents().has_services
+/// Describes a configured lease that is too short: for the members' kernels, or for a patient ring that sits out `pause`. `lease` is in force.
+pub(super) fn short_lease(
+    base: &StoredCib,
+    lease: Option<Duration>,
+    pause: Option<Duration>,
+) -> Option<String> {
+    let (configured, lease) = (configured_lease(base)?, lease?);
+    let (text, seconds) = (base.option(LEASE)?, lease.as_secs_f32());
+    if configured < lease {
+        return Some(format!(
+            "{LEASE}={text}: leases last {seconds} s, the safe minimum here"
+        ));
+    }
+    let pause = pause.filter(|pause| lease < *pause)?.as_secs_f32();
+    Some(format!(
+        "{LEASE}={text}: the ring waits {pause:.1} s for a silent node, so addresses may disappear meanwhile. Without the option, leases last long enough"
+    ))
 }
 
 /// Returns true if leases are enabled.
@@ -498,18 +495,17 @@ mod tests {
 
     #[test]
     fn lease_is_a_duration_or_a_bool() {
-        let of = |value: &str| {
-            let base = base(&[("ringwright-lease", value)], ADDRESS);
-            lease(&base, Duration::from_secs(8)).map(|lease| lease.as_secs())
-        };
+        let with = |value: &str| base(&[("ringwright-lease", value)], ADDRESS);
+        let in_force =
+            |value: &str| lease(&with(value), Duration::from_secs(8), Duration::from_secs(4));
+        let of = |value| in_force(value).map(|lease| lease.as_secs());
         assert_eq!(of("true"), Some(8));
         assert_eq!(of("false"), None);
         assert_eq!(of("12s"), Some(12));
         assert_eq!(of("1s"), Some(3));
-        let warned = |value| {
-            let base = base(&[("ringwright-lease", value)], ADDRESS);
-            longer_lease(&base, Duration::from_secs(8))
-        };
+        let warned =
+            |value| short_lease(&with(value), in_force(value), Some(Duration::from_secs(7)));
+        assert!(warned("5s").unwrap().contains("the ring waits 7.0 s"));
         assert_eq!(
             warned("1s").unwrap(),
             "ringwright-lease=1s: leases last 3 s, the safe minimum here"

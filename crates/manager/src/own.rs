@@ -38,6 +38,13 @@ impl Manager {
             outcome,
             quiet,
         } = ended;
+        if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
+            if self.suspended.contains(&job.action.resource) {
+                return;
+            }
+        } else {
+            self.suspended.remove(&job.action.resource);
+        }
         if self.is_excused(&job, &outcome) {
             self.lapse(&job.action.resource, &outcome.reason);
             self.send_report(Report {
@@ -116,17 +123,25 @@ impl Manager {
         match job.action.operation {
             Operation::Start | Operation::MigrateFrom if job.leased && runs => {
                 if let Some(lease) = job.action.lease {
-                    self.leases.hold(self.now, resource, Some(lease.until));
+                    self.leases.hold(resource, Some(lease.until));
                 }
             }
             Operation::Start | Operation::MigrateFrom => self.leases.release(resource),
             Operation::Monitor if job.leased && runs && self.hold_lease().is_some() => {
                 // Found here, started by an earlier process of this node or from outside the cluster.
-                self.leases.hold(self.now, resource, None);
+                self.leases.hold(resource, None);
             }
             Operation::Monitor if runs => {}
             Operation::Monitor | Operation::Stop | Operation::MigrateTo => {
-                self.leases.release(resource);
+                let gone = match job.action.operation {
+                    Operation::Monitor => ExitCode::NotRunning,
+                    _ => ExitCode::Ok,
+                };
+                if outcome.execution == Execution::Done && outcome.code == gone {
+                    self.leases.on_gone(resource);
+                } else {
+                    self.leases.release(resource);
+                }
                 self.local.drop_unplanned(resource);
             }
             _ => {}
@@ -189,6 +204,37 @@ impl Manager {
             self.event(Event::Lapsed {
                 resource: resource.clone(),
             });
+            let is_known = self
+                .local
+                .last_action_as(&resource, Operation::Start)
+                .is_some();
+            if is_known && self.has_services() && self.is_quorate() {
+                self.suspended.insert(resource);
+            } else {
+                self.lapse(&resource, LEASE_EXPIRED);
+            }
+        }
+    }
+
+    /// Starts suspended resources again in place, once the ring is back. No member has missed this node, so all still believe that
+    /// they run here, and the services that depend on them are not restarted.
+    fn resume_suspended(&mut self, lease: Duration) {
+        let is_back =
+            self.synchronised && self.is_quorate() && self.leases.is_fresh(self.now, lease);
+        if is_back && !self.suspended.is_empty() {
+            // They stay suspended until the start begins, as a new transition drops waiting jobs.
+            for resource in self.suspended.clone() {
+                self.local.drop_unplanned(&resource);
+                self.restart_on_lease(&resource);
+            }
+            self.begin_local();
+        }
+    }
+
+    /// Reports suspended resources as stopped, as another node may have them now.
+    pub(super) fn give_up_suspended(&mut self) {
+        for resource in core::mem::take(&mut self.suspended) {
+            self.local.drop_unplanned(&resource);
             self.lapse(&resource, LEASE_EXPIRED);
         }
     }
@@ -236,8 +282,10 @@ impl Manager {
 
     pub(super) fn renew(&mut self) {
         let Some(lease) = self.hold_lease() else {
+            self.give_up_suspended();
             return self.restart_without_lease();
         };
+        self.resume_suspended(lease);
         for (resource, until) in self.leases.renewals(self.now, lease) {
             self.outputs.push_back(Output::Renew { resource, until });
         }

@@ -10,8 +10,9 @@ use ringwright_placement::cib::{Cib, Constraint, NvSet, Primitive, Resource};
 
 use super::constraints;
 use super::intent::{expires, is_wanted};
+use super::lengths::LEASE;
 use super::loops::loops;
-use super::options::{self, LEASE, OptionError, fences};
+use super::options::{self, OptionError, fences};
 use super::primitive::{agent, has_device, meta, primitives, value};
 use super::stored_cib::StoredCib;
 use super::values;

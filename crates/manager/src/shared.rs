@@ -31,6 +31,8 @@ pub struct SharedState {
     pub possible_holders: PossibleHolders,
     /// The longest default lease of any member. Applies unless an option sets the lease.
     pub lease: Duration,
+    /// The shortest lease that an option may set: the longest that a member of a fast ring needs without vouchers.
+    pub lease_min: Duration,
     /// The agreed time, in seconds since 1970.
     pub now: u64,
     /// Number of the last transition.
@@ -76,11 +78,11 @@ impl SharedState {
             node.encode(&mut w);
         }
         self.possible_holders.encode(&mut w);
-        w.u64(u64::try_from(self.lease.as_millis()).unwrap_or(u64::MAX));
+        w.millis(self.lease);
+        w.millis(self.lease_min);
         w.u64(self.now);
         w.u32(self.transition);
         encode_map(&self.legacy, &mut w);
-        w.unused();
         self.fatal_stops.encode(&mut w);
         w.texts(&self.ran);
         w.len(self.supplies.len());
@@ -105,11 +107,12 @@ impl SharedState {
             base: base.stamped(term, version),
             nodes: nodes.into_iter().collect(),
             possible_holders: PossibleHolders::decode(r)?,
-            lease: Duration::from_millis(r.u64()?),
+            lease: r.millis()?,
+            lease_min: r.millis()?,
             now: r.u64()?,
             transition: r.u32()?,
             legacy: decode_map(r)?,
-            fatal_stops: r.unused().and_then(|()| FatalStops::decode(r))?,
+            fatal_stops: FatalStops::decode(r)?,
             ran: r.list(Reader::text)?.into_iter().collect(),
             supplies: r
                 .list(|r| {

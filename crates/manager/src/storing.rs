@@ -9,7 +9,7 @@ use super::change::ChangeError;
 use super::io::Output;
 use super::message::Message;
 use super::stored_cib::{CibVersion, ConfigMark};
-use super::{AskedProgress, Manager};
+use super::{AskedProgress, LeaseOption, Manager};
 use crate::{Instant, NodeId};
 
 /// Time after which a caller is answered although some members haven't stored the change.
@@ -62,13 +62,15 @@ impl Manager {
         let stored: Vec<_> = stored.map(|(id, _, version, _)| (id, version)).collect();
         if whole {
             let now = self.lease_option();
-            if let (Some(before), Some(lease)) =
-                (self.lease_before.and_then(|former| former.lease), now.lease)
-            {
-                self.leases.on_option(self.now, before, lease);
+            let is_changed = |before: &LeaseOption| match (before.is_default, now.is_default) {
+                (true, true) => false,
+                (false, true) => true,
+                _ => before.lease > now.lease,
+            };
+            let before = self.lease_before.replace(now).filter(is_changed);
+            if let Some(before) = before.and_then(|before| before.lease) {
+                self.leases.on_option(self.now, before);
             }
-            self.lease_before = Some(now);
-            self.lengthen_leases();
         }
         for (id, version) in stored {
             self.answer(id, Ok(version));

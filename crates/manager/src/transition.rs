@@ -52,12 +52,10 @@ impl Manager {
                 self.resend_changes();
             }
             Message::Change { id, change } => self.on_change(from, id, &change),
+            Message::Lease(terms) => self.raise_lease_limit(terms.limit),
             Message::Stored { term, version } => {
                 if let Some(view) = &mut self.view {
                     view.stored.insert(from, (term, version));
-                    if let Some(brief) = view.brief.get(&from) {
-                        self.leases.on_brief(self.now, from, *brief);
-                    }
                 }
                 self.on_stored();
             }
@@ -118,9 +116,9 @@ impl Manager {
     /// the change.
     #[must_use]
     pub fn hold_lease(&self) -> Option<Duration> {
-        let own = |of: LeaseOption| match (of.lease, self.brief) {
-            (Some(lease), Some(brief)) if of.is_default => Some(lease.min(brief)),
-            (lease, _) => lease,
+        let own = |of: LeaseOption| match of.lease {
+            Some(_) if of.is_default => Some(self.lease_length.in_force),
+            lease => lease,
         };
         let now = self.lease_option();
         let before = own(self.lease_before.unwrap_or(now));
@@ -144,9 +142,10 @@ impl Manager {
     }
 
     pub(super) fn lease_option(&self) -> LeaseOption {
+        let base = &self.shared.base;
         LeaseOption {
             lease: self.lease(),
-            is_default: options::is_default_lease(&self.shared.base),
+            is_default: options::has_leases(base) && options::configured_lease(base).is_none(),
         }
     }
 
@@ -498,7 +497,8 @@ impl Manager {
             };
             self.reported_waits.remove(&action.resource);
             if let Some(lease) = action.lease {
-                self.leases.begin(self.now, &action.resource, lease.until);
+                self.suspended.remove(&action.resource);
+                self.leases.begin(&action.resource, lease.until);
             }
         }
         let answered = begun.iter().filter_map(|it| match it {

@@ -10,10 +10,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_totem::ring::Ring;
 
 use super::Manager;
 use super::codec::{Reader, Writer};
-use super::lease::VOUCH_REQUESTS;
+use super::lengths::VOUCH_REQUESTS;
 use crate::{Instant, NodeId, RingId};
 
 /// Starts each datagram. No frame of corosync starts with it.
@@ -69,16 +70,25 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
     })
 }
 
+/// A request, when it was sent, and the members that have answered it.
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Request {
+    number: u32,
+    asked: Instant,
+    vouchers: BTreeSet<NodeId>,
+}
+
 /// Vouch requests to other members, and promises to them.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Vouching {
     /// Votes of each node. Empty if more than half of them doesn't rule out another quorate ring.
     votes: BTreeMap<NodeId, u32>,
-    /// The last request, when it was sent, and the members that have answered it.
-    number: u32,
-    asked: Instant,
-    vouchers: BTreeSet<NodeId>,
+    /// True while votequorum counts otherwise.
+    is_suspended: bool,
+    /// The requests of the last lease, oldest first: answers may take longer than the time between two.
+    requests: VecDeque<Request>,
     /// When this node last vouched for each holder.
     promises: BTreeMap<NodeId, Instant>,
     datagrams: VecDeque<(NodeId, Bytes)>,
@@ -98,7 +108,7 @@ impl Vouching {
 
     /// Returns true if members can vouch for each other.
     pub(super) fn is_possible(&self) -> bool {
-        !self.votes.is_empty()
+        !self.votes.is_empty() && !self.is_suspended
     }
 
     /// This node's promises, with the time since each.
@@ -110,39 +120,43 @@ impl Vouching {
         ages.filter(|(_, age)| *age < REMEMBERED).collect()
     }
 
-    fn is_majority(&self) -> bool {
-        let votes = |nodes: &mut dyn Iterator<Item = &u32>| {
-            nodes.map(|&votes| u64::from(votes)).sum::<u64>()
-        };
-        let all = votes(&mut self.votes.values());
-        let ours = votes(&mut self.vouchers.iter().filter_map(|node| self.votes.get(node)));
-        ours * 2 > all
+    /// Returns true if these nodes have more than half of all votes, and that excludes another quorate ring.
+    pub(super) fn is_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
+        let sum =
+            |votes: &mut dyn Iterator<Item = &u32>| votes.map(|&it| u64::from(it)).sum::<u64>();
+        let ours = sum(&mut nodes.into_iter().filter_map(|node| self.votes.get(node)));
+        self.is_possible() && ours * 2 > sum(&mut self.votes.values())
     }
 }
 
 impl Manager {
-    /// Handles a datagram from another manager. `ring` is the ring on which this node is operational. Returns false if the datagram
-    /// isn't from a manager.
-    pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: Option<RingId>) -> bool {
+    /// Sets whether votequorum really needs a majority of the nodelist's votes. Members only vouch while it does. Default: yes.
+    pub fn on_votes(&mut self, needs_majority: bool) {
+        self.vouching.is_suspended = !needs_majority;
+    }
+
+    /// Handles a datagram from another manager. Returns false if the datagram isn't from a manager.
+    ///
+    /// A member vouches until it installs its next ring, however long that takes to form, unless it wants that ring without the holder.
+    pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
         let Some(datagram) = Datagram::decode(datagram) else {
             return false;
         };
         self.now = now;
-        let is_ours = datagram.ring == self.ring && self.members().contains(&datagram.from);
+        let Datagram { from, number, .. } = datagram;
+        if datagram.ring != self.ring || !self.members().contains(&from) {
+            return true;
+        }
         if datagram.is_answer {
-            if is_ours && datagram.number == self.vouching.number {
-                self.on_voucher(datagram.from);
-            }
-        } else if is_ours && ring == Some(self.ring) && self.is_quorate() && !self.is_leaving() {
-            self.vouching.promises.insert(datagram.from, now);
+            self.on_voucher(from, number);
+        } else if self.vouching.is_possible() && !self.is_leaving() && !ring.has_given_up(from) {
+            self.vouching.promises.insert(from, now);
             let answer = Datagram {
                 is_answer: true,
                 from: self.me,
                 ..datagram
             };
-            self.vouching
-                .datagrams
-                .push_back((datagram.from, answer.encode()));
+            self.vouching.datagrams.push_back((from, answer.encode()));
         }
         true
     }
@@ -152,10 +166,15 @@ impl Manager {
         self.vouching.datagrams.pop_front()
     }
 
-    fn on_voucher(&mut self, node: NodeId) {
-        self.vouching.vouchers.insert(node);
-        if self.vouching.is_majority() {
-            self.leases.on_vouched(self.vouching.asked);
+    fn on_voucher(&mut self, node: NodeId, number: u32) {
+        let mut requests = self.vouching.requests.iter();
+        let Some(index) = requests.position(|request| request.number == number) else {
+            return;
+        };
+        self.vouching.requests[index].vouchers.insert(node);
+        let request = &self.vouching.requests[index];
+        if self.vouching.is_majority(&request.vouchers) {
+            self.leases.on_vouched(request.asked);
             self.renew();
         }
     }
@@ -163,11 +182,12 @@ impl Manager {
     /// Returns when this node has to ask the other members to vouch for it.
     pub(super) fn vouch_timeout(&self) -> Option<Instant> {
         let lease = self.hold_lease()?;
-        let asks = self.vouching.is_possible() && self.leases.is_holding() && self.is_quorate();
+        let asks = self.leases.is_holding() && self.vouching.is_majority(self.members());
         let last = self.leases.until(Duration::ZERO).filter(|_| asks)?;
-        let again = self.vouching.asked + lease / VOUCH_REQUESTS;
+        let asked = self.vouching.requests.back().map(|it| it.asked);
+        let again = asked.unwrap_or_default() + lease / VOUCH_REQUESTS;
         // An idle ring's evidence may be half as old as a lease. Once it is missing, the lease is kept as fresh as possible: no member
-        // can vouch while the next ring forms.
+        // vouches from its next ring on.
         let first = if self.leases.is_vouched() {
             last
         } else {
@@ -182,14 +202,23 @@ impl Manager {
             return;
         }
         let (me, ring) = (self.me, self.ring);
-        self.vouching.number = self.vouching.number.wrapping_add(1);
-        self.vouching.asked = self.now;
-        self.vouching.vouchers = BTreeSet::from([me]);
+        let requests = &mut self.vouching.requests;
+        let number = requests
+            .back()
+            .map_or(0, |last| last.number.wrapping_add(1));
+        if requests.len() == VOUCH_REQUESTS as usize {
+            requests.pop_front();
+        }
+        requests.push_back(Request {
+            number,
+            asked: self.now,
+            vouchers: BTreeSet::from([me]),
+        });
         let request = Datagram {
             is_answer: false,
             from: me,
             ring,
-            number: self.vouching.number,
+            number,
         };
         let others = self.members().iter().filter(|node| **node != me);
         let requests: Vec<_> = others.map(|node| (*node, request.encode())).collect();
@@ -227,12 +256,12 @@ mod tests {
     #[test]
     fn half_of_the_votes_is_no_majority() {
         let votes = [(1, 1), (2, 1), (3, 1), (4, 1)].map(|(node, votes)| (NodeId(node), votes));
-        let mut vouching = Vouching::new(votes.into());
-        vouching.vouchers = [NodeId(1), NodeId(2)].into();
-        assert!(!vouching.is_majority());
-        vouching.vouchers.insert(NodeId(9));
-        assert!(!vouching.is_majority(), "not in the nodelist");
-        vouching.vouchers.insert(NodeId(4));
-        assert!(vouching.is_majority());
+        let vouching = Vouching::new(votes.into());
+        assert!(!vouching.is_majority(&[1, 2].map(NodeId)));
+        assert!(
+            !vouching.is_majority(&[1, 2, 9].map(NodeId)),
+            "not in the nodelist"
+        );
+        assert!(vouching.is_majority(&[1, 2, 4].map(NodeId)));
     }
 }

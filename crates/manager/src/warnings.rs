@@ -28,7 +28,8 @@ impl Manager {
         }
         warnings.extend(self.unstopped_warnings());
         warnings.extend(self.monitor_warnings());
-        warnings.extend(options::longer_lease(&self.shared.base, self.shared.lease));
+        let pause = self.lease_length.conditions.is_patient.then_some(self.late);
+        warnings.extend(options::short_lease(&self.shared.base, self.lease(), pause));
         warnings
     }
 

@@ -5,8 +5,8 @@ use core::fmt;
 
 use bytes::Bytes;
 use ringwright_totem::ring::timing::Timing;
-use ringwright_totem::ring::{Configuration, Visits};
-use ringwright_totem::{Instant, NodeId, RingId, group};
+use ringwright_totem::ring::{Configuration, Ring};
+use ringwright_totem::{Instant, NodeId, group};
 
 use crate::GroupName;
 
@@ -75,7 +75,7 @@ impl Absent {
         match self.0 {}
     }
 
-    pub(crate) fn on_datagram(&mut self, _: Instant, _: &Bytes, _: Option<RingId>) -> bool {
+    pub(crate) fn on_datagram(&mut self, _: Instant, _: &Bytes, _: &Ring) -> bool {
         match self.0 {}
     }
 
@@ -91,7 +91,7 @@ impl Absent {
         match self.0 {}
     }
 
-    pub(crate) fn on_visits(&mut self, _: Instant, _: Visits) {
+    pub(crate) fn on_visits(&mut self, _: Instant, _: &Ring) {
         match self.0 {}
     }
 
@@ -112,6 +112,14 @@ impl Absent {
     }
 
     pub(crate) fn leave(&mut self, _: Instant) {
+        match self.0 {}
+    }
+
+    pub(crate) fn on_votes(&mut self, _: bool) {
+        match self.0 {}
+    }
+
+    pub(crate) fn has_services(&self) -> bool {
         match self.0 {}
     }
 

@@ -78,6 +78,7 @@ pub struct Config {
     block_unlisted: bool,
     quorum: Option<quorum::Options>,
     resources: Option<manager::Settings>,
+    reserves: bool,
 }
 
 #[cfg(feature = "snapshot")]
@@ -99,6 +100,7 @@ impl Config {
             block_unlisted: true,
             quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.id.0))),
             resources: None,
+            reserves: false,
             nodes,
         }
     }
@@ -146,6 +148,14 @@ impl Config {
     #[must_use]
     pub fn with_resources(mut self, settings: Option<manager::Settings>) -> Self {
         self.resources = settings;
+        self
+    }
+
+    /// Declares that the caller carries out [`Output::Reserve`](crate::Output::Reserve), so that no ring waits for this node's disk.
+    /// A running node keeps its setting. Default: no; the commit token then waits for each [`Output::Store`](crate::Output::Store).
+    #[must_use]
+    pub fn with_reservation(mut self, reserves: bool) -> Self {
+        self.reserves = reserves;
         self
     }
 
@@ -216,6 +226,7 @@ impl Config {
             .with_net_mtu(self.net_mtu)
             .with_config_version(self.config_version)
             .with_quorum(self.quorum.clone())
+            .with_reservation(self.reserves)
     }
 }
 

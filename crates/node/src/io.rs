@@ -20,6 +20,11 @@ pub enum Input {
     /// The host has information about the path to other nodes. It may speed up the membership protocol, but never excludes a
     /// node by itself.
     LinkHint(LinkHint),
+    /// [`Output::Reserve`] was carried out for this ring sequence.
+    Reserved(u64),
+    /// Programs that may fence a node or give it up, such as Pacemaker, have begun (true) or ceased (false) to follow the membership
+    /// here. Meanwhile the ring is [patient](crate::ring::Mode).
+    Followed(bool),
     /// A local process joins a group.
     JoinGroup {
         /// The process.
@@ -86,6 +91,9 @@ pub enum Input {
 pub enum Output {
     /// Make this durable before carrying out any later output.
     Store(Stable),
+    /// Make this durable while later outputs are carried out, but before a later [`Output::Store`]; then answer with
+    /// [`Input::Reserved`]. Only with [`Config::with_reservation`], and one at a time.
+    Reserve(Stable),
     /// Send a datagram.
     Transmit {
         /// Destination.
@@ -112,6 +120,7 @@ impl From<totem::Output> for Output {
     fn from(output: totem::Output) -> Self {
         match output {
             totem::Output::Store(stable) => Self::Store(stable),
+            totem::Output::Reserve(stable) => Self::Reserve(stable),
             totem::Output::Transmit { to, bytes } => Self::Transmit { to, bytes },
             totem::Output::Group(event) => Self::Group(event),
             totem::Output::Drain => Self::Drain,

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use ringwright_totem as totem;
 use ringwright_totem::group::JoinError;
-use ringwright_totem::ring::{Configuration, PhaseName};
+use ringwright_totem::ring::{Cause, Configuration};
 use ringwright_totem::{
     ConfigError, Engine, Event, Instant, NodeId, Rejected, RingId, Stable, Target,
 };
@@ -28,6 +28,8 @@ pub struct Node {
     members: BTreeMap<NodeId, Member>,
     quorate: bool,
     manager: Option<Manager>,
+    /// True if the ring knows that the manager has services.
+    has_services: bool,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -56,6 +58,7 @@ impl Node {
             members: BTreeMap::new(),
             quorate,
             manager,
+            has_services: false,
             outputs: VecDeque::new(),
         };
         node.take_outputs(now);
@@ -74,7 +77,12 @@ impl Node {
     pub fn handle_input(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         if self.engine.has_left() {
             return match input {
-                Input::Datagram(_) | Input::Timeout | Input::Resource(_) | Input::Leave => Ok(()),
+                Input::Datagram(_)
+                | Input::Timeout
+                | Input::Resource(_)
+                | Input::Reserved(_)
+                | Input::Followed(_)
+                | Input::Leave => Ok(()),
                 _ => Err(Rejected::Leaving),
             };
         }
@@ -99,15 +107,21 @@ impl Node {
                 None => totem::Input::Leave,
             },
             Input::Datagram(datagram) => {
-                let ring = self.operational();
-                let manager = self.manager.as_mut();
+                let (manager, ring) = (self.manager.as_mut(), self.engine.ring());
                 if manager.is_some_and(|manager| manager.on_datagram(now, &datagram, ring)) {
                     return Ok(());
                 }
                 totem::Input::Datagram(datagram)
             }
             Input::LinkHint(sign) => totem::Input::LinkHint(sign),
+            Input::Reserved(seq) => totem::Input::Reserved(seq),
+            Input::Followed(applies) => totem::Input::Need {
+                cause: Cause::Program,
+                applies,
+            },
             Input::Timeout => {
+                // Votes may change without an event.
+                self.pass_votes();
                 if let Some(manager) = &mut self.manager {
                     manager.handle_timeout(now);
                 }
@@ -152,6 +166,7 @@ impl Node {
             manager.reconfigure(settings, &config, config.timing());
         }
         let before = core::mem::replace(&mut self.config, config.with_resources(resources));
+        self.pass_votes();
         self.former.extend_from_slice(before.nodes());
         let listed = self.config.nodes();
         self.former
@@ -236,17 +251,18 @@ impl Node {
         self.engine.ring().ring_id()
     }
 
-    /// Returns the ring on which this node is operational.
-    fn operational(&self) -> Option<RingId> {
-        let ring = self.engine.ring();
-        (ring.phase() == PhaseName::Operational).then(|| ring.ring_id())
-    }
-
     fn pass_visits(&mut self, now: Instant) {
         let ring = self.engine.ring();
-        if let (Some(manager), Some(visits)) = (&mut self.manager, ring.visits()) {
+        if let Some(manager) = &mut self.manager {
             manager.note_last_heard(|node| ring.last_heard(node));
-            manager.on_visits(now, visits);
+            manager.on_visits(now, ring);
+        }
+    }
+
+    fn pass_votes(&mut self) {
+        let votes = self.engine.quorum().zip(self.config.quorum());
+        if let (Some(manager), Some((quorum, options))) = (&mut self.manager, votes) {
+            manager.on_votes(quorum.needs_majority_of(&options.nodes));
         }
     }
 
@@ -274,7 +290,7 @@ impl Node {
                 self.take_manager_outputs();
             }
             self.take_manager_outputs();
-            if !self.send_for_manager(now) {
+            if !(self.announce_services(now) | self.send_for_manager(now)) {
                 return;
             }
         }
@@ -308,6 +324,17 @@ impl Node {
             let to = Target::Node(node);
             self.outputs.push_back(Output::Transmit { to, bytes });
         }
+    }
+
+    /// Tells the ring whether the manager has services. Returns true if that has changed.
+    fn announce_services(&mut self, now: Instant) -> bool {
+        let applies = self.manager.as_ref().is_some_and(Manager::has_services);
+        if core::mem::replace(&mut self.has_services, applies) == applies {
+            return false;
+        }
+        let cause = Cause::Services;
+        let need = totem::Input::Need { cause, applies };
+        self.engine.handle_input(now, need).is_ok()
     }
 
     /// Sends the manager's messages while the ring has room. Returns true if any were taken.
@@ -359,7 +386,10 @@ impl Node {
                     member.config_version = Some(*version);
                 }
             }
-            Event::Quorum { quorate, .. } => self.quorate = *quorate,
+            Event::Quorum { quorate, .. } => {
+                self.quorate = *quorate;
+                self.pass_votes();
+            }
             _ => {}
         }
     }

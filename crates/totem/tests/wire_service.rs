@@ -31,7 +31,9 @@ fn undefined(message: &Message) -> Vec<Range<usize>> {
         Message::Cfg(message) => undefined_in_cfg(message),
         Message::Cpg(message) => undefined_in_cpg(message),
         Message::Votequorum(message) => undefined_in_votequorum(message),
-        Message::Unknown { .. } | Message::OtherGroups { .. } => return Vec::new(),
+        Message::Stance(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {
+            return Vec::new();
+        }
     };
     ranges.extend([4..8, 12..16]);
     ranges
@@ -134,6 +136,7 @@ fn kind(message: &Message) -> &'static str {
         Message::Votequorum(votequorum::Message::QdeviceReg { .. }) => "device",
         Message::Votequorum(votequorum::Message::QdeviceReconfigure { .. }) => "device name",
         Message::Unknown { .. } => "unknown",
+        Message::Stance(_) => "stance",
         Message::OtherGroups { .. } => "other groups",
     }
 }

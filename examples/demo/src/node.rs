@@ -206,6 +206,7 @@ impl Running {
                 }
                 Output::Group(_)
                 | Output::Drain
+                | Output::Reserve(_)
                 | Output::Ping(_)
                 | Output::Event(_)
                 | Output::Left => {}

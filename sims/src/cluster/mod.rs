@@ -60,6 +60,21 @@ impl Cluster {
     pub fn node(&self, node: u32) -> &ringwright_node::Node {
         self.world.node(NodeId(node)).expect("the node is running")
     }
+
+    /// Lets a program such as Pacemaker begin or cease to follow the membership on a node.
+    pub fn set_followed(&mut self, node: u32, is_followed: bool) -> &mut Self {
+        self.world.set_followed(NodeId(node), is_followed);
+        self
+    }
+
+    /// Lets a machine run corosync 3.1.7 from its next start on.
+    ///
+    /// # Panics
+    /// Panics if the settings have no setup.
+    pub fn change_to_corosync(&mut self, node: u32) -> &mut Self {
+        self.world.change_to_corosync(NodeId(node));
+        self.remove_manager(node)
+    }
 }
 
 impl<W: World> Cluster<W> {

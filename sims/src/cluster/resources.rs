@@ -94,7 +94,7 @@ impl Cluster<Step> {
         self.world.environment_mut()
     }
 
-    /// Lets a node only vote from its next start on, as if its host had changed to corosync.
+    /// Lets a node only vote from its next start on.
     pub fn remove_manager(&mut self, node: u32) -> &mut Self {
         self.settings.managers.remove(&NodeId(node));
         self.world.remove_manager(NodeId(node));

@@ -40,6 +40,8 @@ pub struct Site {
     pub token: u32,
     /// `totem.token_coefficient`, ms for each node beyond two; corosync's default is 650.
     pub token_coefficient: u32,
+    /// True if `totem.failure_detection` is `patient`, false if it is `fast`.
+    pub is_patient: bool,
     /// The datagrams lost per thousand from the fault on, in every direction.
     pub loss: u32,
     /// The minimum latency of a datagram, µs; up to the same amount is added at random.
@@ -78,9 +80,10 @@ impl Site {
             token_coefficient,
             ..
         } = self;
+        let detection = if self.is_patient { "patient" } else { "fast" };
         let mut conf = format!(
             "totem {{\n version: 2\n cluster_name: bench\n transport: udpu\n secauth: off\n token: {token}\n \
-             token_coefficient: {token_coefficient}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
+             token_coefficient: {token_coefficient}\n failure_detection: {detection}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
         );
         // The network reserved for benchmarks.
         let base = u32::from(Ipv4Addr::new(198, 18, 0, 0));
@@ -330,6 +333,7 @@ mod tests {
             implementation,
             nodes: 4,
             token: 1000,
+            is_patient: false,
             token_coefficient: 0,
             loss: 0,
             latency: 50,

@@ -16,6 +16,9 @@ use super::{Bound, Interface, Seal, Socket, Traffic};
 use crate::rng::Rng;
 use crate::script::{Link, Verb};
 
+/// With a longer delay, timers may expire although nothing is lost.
+const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
+
 /// A datagram in flight.
 #[derive(Clone, Debug)]
 pub struct Flight {
@@ -259,13 +262,13 @@ impl Network {
         self.drops.clear();
     }
 
-    /// Returns true if all datagrams between the machines arrive, once and in order, and no other machine has their addresses.
+    /// Returns true if all datagrams between the machines arrive soon, once and in order, and no other machine has their addresses.
     #[must_use]
     pub fn is_steady(&self) -> bool {
         let mut links = self.links.values().chain(self.specific_links.values());
         let is_steady = |link: &Link| {
             let altered = link.loss + link.duplicate + link.reorder;
-            altered == 0 && !link.cut && !link.refused
+            altered == 0 && !link.cut && !link.refused && link.delay < DELAY_STEADY_MAX
         };
         self.drops.is_empty() && self.duplicate_addresses.is_empty() && links.all(is_steady)
     }

@@ -367,6 +367,11 @@ impl Libknet {
             return;
         }
         self.seq = self.seq.checked_add(1).unwrap_or(1);
+        // corosync writes the receiver into each frame, and ringwright's knet checks it.
+        let mut message = message.to_vec();
+        if let (Some(field), Target::Node(node)) = (message.get_mut(9..13), to) {
+            field.copy_from_slice(&node.0.to_le_bytes());
+        }
         let payload = usize::from(self.payload);
         let fragments = u8::try_from(message.len().div_ceil(payload)).unwrap_or(u8::MAX);
         for node in nodes {

@@ -79,7 +79,9 @@ impl Step {
             knet,
             implementation,
         } = boot;
-        let config = config.with_resources(self.manager_settings(id));
+        let config = config
+            .with_resources(self.manager_settings(id))
+            .with_reservation(implementation == Implementation::Ringwright);
         let now = self.host(id).clock.local(now);
         let links = match knet.map(|knet| Links::new(now, &config, &knet, implementation)) {
             Some(None) => return self.end(id, RecordKind::Ended(Exit::Status(8))),
@@ -172,6 +174,15 @@ impl Step {
             self.change_links(id, &config, knet.as_ref());
         }
         self.carry_out(id);
+    }
+
+    pub(crate) fn set_followed(&mut self, id: NodeId, is_followed: bool) {
+        self.input(id, Input::Followed(is_followed));
+    }
+
+    pub(crate) fn change_to_corosync(&mut self, id: NodeId) {
+        let machine = self.host(id).machine.as_mut();
+        machine.expect("machines of a setup").implementation = Implementation::Corosync3_1_7;
     }
 
     pub(super) fn restart(&mut self, id: NodeId) {

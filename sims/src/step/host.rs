@@ -59,6 +59,7 @@ pub(super) enum HostAction {
     Timeout,
     Links,
     Device,
+    Disk,
 }
 
 #[derive(Debug)]
@@ -75,6 +76,8 @@ pub(super) struct Host {
     pub(super) crash_at_store: Option<bool>,
     /// The contents of its disk.
     pub(super) stable: Stable,
+    /// A write in progress: when it ends, the ring sequence that was asked for, and what the disk then holds.
+    pub(super) writing: Option<(Instant, (u64, Stable))>,
     /// The next action, as recorded by the world.
     pub(super) queued_action: Option<(Instant, HostAction)>,
     socket: VecDeque<ReceivedDatagram>,
@@ -109,6 +112,7 @@ impl Host {
             restarts: false,
             crash_at_store: None,
             stable: Stable::default(),
+            writing: None,
             queued_action: None,
             socket: VecDeque::new(),
             socket_bytes: 0,
@@ -187,7 +191,8 @@ impl Host {
                 let links = links.and_then(|links| links.poll_timeout(self.clock.local(now)));
                 let links = links.map(|at| (self.clock.global(at).max(now), HostAction::Links));
                 let device = self.device.map(|at| (at.max(now), HostAction::Device));
-                let next_actions = [timeout, poll, links, device];
+                let disk = self.writing.map(|(at, _)| (at.max(now), HostAction::Disk));
+                let next_actions = [timeout, poll, links, device, disk];
                 next_actions.into_iter().flatten().min()
             }
         }
@@ -220,6 +225,7 @@ impl Host {
         self.daemon = Daemon::Off;
         self.paused = false;
         self.crash_at_store = None;
+        self.writing = None;
         self.drain_socket();
         self.hints.clear();
         self.device = None;

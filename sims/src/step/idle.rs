@@ -65,6 +65,8 @@ impl Step {
             && self.triggers.is_empty()
             && self.network.is_steady()
             && self.hosts.values().all(is_host_idle)
+            // A ring that has lost its token at a dead interface looks idle until its timeout.
+            && self.hosts.iter().all(|(id, host)| host.is_off() || self.network.is_usable(*id) || is_alone(host))
             && (self.now.since(self.last_change.at) >= IDLE_AFTER || self.is_in_settled_ring())
             // With `last_man_standing`, members lower the expected votes after a configured time.
             && !self.settings.ids().iter().any(|node| self.settings.quorum_of(*node).last_man_standing != 0)
@@ -81,11 +83,19 @@ impl Step {
     }
 }
 
+fn is_alone(host: &Host) -> bool {
+    host.node()
+        .is_some_and(|node| node.engine().ring().members().len() == 1)
+}
+
 fn is_host_idle(host: &Host) -> bool {
     match host.running() {
         Some(running) => {
             let phase = running.node.engine().ring().phase();
-            !host.paused && !running.deaf() && phase == PhaseName::Operational
+            !host.paused
+                && !running.deaf()
+                && host.writing.is_none()
+                && phase == PhaseName::Operational
         }
         None => host.is_off(),
     }

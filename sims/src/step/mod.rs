@@ -3,6 +3,7 @@
 mod announcements;
 mod daemon;
 mod device;
+mod disk;
 mod environment;
 mod executor;
 mod fencing;
@@ -17,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{
-    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Stable, Target, group,
+    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group,
 };
 
 use crate::check::{self, Checker};
@@ -201,6 +202,7 @@ impl World for Step {
                 HostAction::Poll => self.poll(node),
                 HostAction::Timeout => self.time_out(node),
                 HostAction::Device => self.ask_device(node),
+                HostAction::Disk => self.finish_write(node),
                 HostAction::Links => {
                     self.link_input(node, ringwright_knet::Input::Timeout);
                 }
@@ -406,6 +408,7 @@ impl Step {
         while let Some(output) = self.host(id).awake().and_then(Node::poll_output) {
             match output {
                 Output::Store(stable) => self.store(id, stable),
+                Output::Reserve(stable) => self.reserve(id, stable),
                 Output::Transmit { to, bytes } => self.transmit(id, to, &bytes),
                 Output::Group(event) => self.record_group_event(id, event),
                 Output::Drain => self.drain(id),
@@ -453,20 +456,6 @@ impl Step {
         self.triggers = left;
         for (_, _, verb) in pulled {
             self.apply(&verb);
-        }
-    }
-
-    fn store(&mut self, id: NodeId, stable: Stable) {
-        self.history.digest.number(stable.ring_seq);
-        let host = self.host(id);
-        match host.crash_at_store {
-            None => host.stable = stable,
-            Some(durable) => {
-                if durable {
-                    host.stable = stable;
-                }
-                self.end(id, RecordKind::Crashed);
-            }
         }
     }
 

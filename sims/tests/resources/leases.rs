@@ -72,7 +72,7 @@ fn an_isolated_node_releases_its_address() {
 
 #[test]
 fn a_paused_member_costs_no_knet_node_its_lease() {
-    let conf = crate::links::conf(&["10.0.0"], "  token: 1000\n");
+    let conf = crate::links::conf(&["10.0.0"], "  token: 1000\n  failure_detection: fast\n");
     let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new()).unwrap();
     let mut c = Cluster::<Step>::started(Settings::from_setup(setup, 7).with_resources());
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
@@ -90,17 +90,24 @@ fn a_paused_member_costs_no_knet_node_its_lease() {
 }
 
 #[test]
-fn leases_are_brief_only_while_all_nodes_have_a_manager() {
+fn leases_are_brief_only_while_the_other_managers_have_a_majority() {
     let mut c = running();
     let brief = c.manager(1).hold_lease();
-    c.leave(3).pass(Duration::from_secs(5));
-    assert_eq!(c.manager(1).hold_lease(), brief);
-    c.remove_manager(3);
+    c.leave(3)
+        .until("longer", |c| c.manager(1).hold_lease() > brief);
     start(&mut c, 3);
-    c.until("longer", |c| c.manager(1).hold_lease() > brief);
-    // Node 2 must not assume a brief lease again, which storing a change used to cause.
-    c.change(2, configuration(&[], ADDRESS)).unwrap();
-    c.pass(Duration::from_secs(10)).isolate(&[1]);
+    c.until("brief", |c| c.manager(1).hold_lease() == brief);
+    // The long lease must be gone from the kernel by now.
+    c.pass(Duration::from_millis(200)).isolate(&[1]);
+    let took = c.until("moved", |c| c.holders("ClusterIP") == [2]);
+    assert!(took < Duration::from_millis(700), "{took:?}");
+
+    let mut c = running();
+    c.leave(3).pass(Duration::from_secs(5)).remove_manager(3);
+    start(&mut c, 3);
+    c.pass(Duration::from_secs(10));
+    assert!(c.manager(1).hold_lease() > brief);
+    c.isolate(&[1]);
     c.until("moved", |c| c.holders("ClusterIP") == [2]);
 }
 
@@ -183,7 +190,7 @@ fn a_holder_survives_the_loss_of_another_node() {
 #[test]
 fn a_start_permitted_before_a_revocation_is_cancelled() {
     let mut c = settled(3);
-    c.request(2, configuration(&[], ADDRESS));
+    c.request(2, configuration(&[("ringwright-lease", "10s")], ADDRESS));
     c.until("asked to start", |c| {
         c.executor(1)
             .actions

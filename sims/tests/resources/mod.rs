@@ -5,6 +5,7 @@ mod fence_requests;
 mod fencing;
 mod leases;
 mod owners;
+mod patience;
 mod random;
 mod running;
 mod totals;
@@ -12,6 +13,7 @@ mod troubles;
 
 use ringwright_node::NodeId;
 use ringwright_node::manager::Change;
+use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::script::{Store, Verb};
 use ringwright_sims::{Cluster, Settings, Step};
@@ -20,7 +22,7 @@ fn n(id: u32) -> NodeId {
     NodeId(id)
 }
 
-/// Returns the settings of nodes 1 to `count`, with a token timeout of a second.
+/// Returns the settings of nodes 1 to `count`, with a token timeout of a second. The ring is fast whatever runs on it.
 fn settings(count: u32, seed: u64) -> Settings {
     let mut settings = Settings::new(count, seed).with_resources();
     settings.timing = timing(count, None);
@@ -31,6 +33,7 @@ fn timing(count: u32, detect_unreachable: Option<u32>) -> Timing {
     let keys = TimingKeys {
         token: Some(1000),
         token_coefficient: Some(0),
+        failure_detection: FailureDetection::Fast,
         detect_unreachable,
         ..TimingKeys::default()
     };

@@ -20,7 +20,11 @@ fn address(ip: &str, role: &str) -> String {
 }
 
 fn on(node: u32, resource: &str) -> Change {
-    let Change::Replace { text, base } = configuration(&[], resource) else {
+    on_with(node, &[], resource)
+}
+
+fn on_with(node: u32, options: &[(&str, &str)], resource: &str) -> Change {
+    let Change::Replace { text, base } = configuration(options, resource) else {
         unreachable!("it is a whole configuration")
     };
     let location = format!(
@@ -196,7 +200,9 @@ fn recorded_revocations_do_nothing() {
         (|c| c.isolate(&[1]), Cluster::heal, 0),
     ];
     let mut c = settled(3);
-    c.change(2, on(1, &address("10.0.0.56", "Started")))
+    // A brief lease would end before the ring has given up a paused holder.
+    let lease = [("ringwright-lease", "3s")];
+    c.change(2, on_with(1, &lease, &address("10.0.0.56", "Started")))
         .unwrap();
     let is_home = |c: &Step| c.holders("ClusterIP") == [1] && c.is_whole();
     c.until("placed", is_home);

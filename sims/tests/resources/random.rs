@@ -51,6 +51,14 @@ fn set_work(c: &mut Cluster, longest: Duration) {
     c.environment().job_time = Duration::from_micros(100)..=longest;
 }
 
+fn end_following(c: &mut Cluster) {
+    for id in nodes(c) {
+        if !is_down(c.world(), id) && !c.world().is_paused(n(id)) {
+            c.set_followed(id, false);
+        }
+    }
+}
+
 impl Story {
     fn start(seed: u64, troubles: BTreeSet<Trouble>) -> (Self, Cluster) {
         let mut rng = Rng::new(seed);
@@ -97,6 +105,22 @@ impl Story {
 
     fn pick(&mut self, c: &Cluster) -> u32 {
         *self.rng.pick(&nodes(c))
+    }
+
+    /// Makes the ring patient if it is fast, and the other way round; then lets the change get a little way.
+    fn change_mode(&mut self, c: &mut Cluster) {
+        let id = self.pick(c);
+        if !is_down(c.world(), id) && !c.world().is_paused(n(id)) {
+            let is_patient = c.node(id).engine().ring().mode().is_patient();
+            end_following(c);
+            c.set_followed(id, !is_patient);
+            self.log.push(format!(
+                "{}: node {id} is followed: {}",
+                c.now(),
+                !is_patient
+            ));
+            c.pass(self.rng.duration(Duration::from_millis(500)));
+        }
     }
 
     /// Causes a random event.
@@ -216,6 +240,9 @@ impl Story {
             self.troubles.configure(c);
         }
         for _ in 0..self.rng.below(14) {
+            if self.troubles.have(Trouble::ChangingMode) {
+                self.change_mode(c);
+            }
             self.inject_event(c);
             let pause = 20 + self.rng.below(if is_slow { 9_000 } else { 5_000 });
             c.pass(Duration::from_millis(pause));
@@ -243,6 +270,7 @@ impl Story {
         for id in nodes(c) {
             restart(c, id);
         }
+        end_following(c);
         self.faults_end = c.now();
         if self.troubles.all.is_empty() {
             clean_up(c);

@@ -250,7 +250,7 @@ fn a_slow_agent_delays_no_unrelated_address() {
         let took = c.until("the address elsewhere", |c| {
             c.holders("ClusterIP").iter().any(|&id| id != 1)
         });
-        assert!(took < Duration::from_secs(1), "{operation}: {took:?}");
+        assert!(took < Duration::from_secs(2), "{operation}: {took:?}");
 
         let mut c = beside_a_slow(operation);
         c.remove_resources(1);

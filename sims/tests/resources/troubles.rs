@@ -29,17 +29,20 @@ pub(super) enum Trouble {
     NeverRunning,
     /// A process that resumes within its last lease announces an address that its host has released.
     LateAnnouncements,
+    /// Programs begin and cease to follow the membership, so that faults hit while leases change their length.
+    ChangingMode,
 }
 
 impl Trouble {
     /// Everything that a cluster has to cope with.
-    pub(super) const ALL: [Self; 6] = [
+    pub(super) const ALL: [Self; 7] = [
         Self::NoRestarts,
         Self::SlowStarts,
         Self::StrangersAddress,
         Self::FenceDevice,
         Self::UnknownClass,
         Self::NeverRunning,
+        Self::ChangingMode,
     ];
 
     /// Resources that this trouble adds to the configuration.
@@ -63,7 +66,9 @@ type=\"Stateful\"><operations><op id=\"do\" name=\"monitor\" interval=\"3s\"/>\
                 "<primitive id=\"liar\" class=\"ocf\" provider=\"test\" type=\"NeverRunning\"><operations>\
 <op id=\"lm\" name=\"monitor\" interval=\"10s\"/></operations></primitive>"
             }
-            Self::NoRestarts | Self::SlowStarts | Self::LateAnnouncements => "",
+            Self::NoRestarts | Self::SlowStarts | Self::LateAnnouncements | Self::ChangingMode => {
+                ""
+            }
         }
     }
 }

@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use ringwright_config::lint::{Cluster, device_starts};
 use ringwright_config::{Config, Link, LinkProtocol, Transport};
 use ringwright_totem::quorum::Options;
+use ringwright_totem::ring::FailureDetection;
 
 use super::sanitized;
 
@@ -13,7 +14,7 @@ use super::sanitized;
 const WATCHDOG: f64 = 30.0;
 
 /// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
-/// the effect of a lost node.
+/// the effect of a lost or paused node.
 pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::Result<()> {
     let mut shown: Vec<(String, Vec<String>)> = Vec::new();
     for file in cluster.files() {
@@ -26,9 +27,14 @@ pub(super) fn all(out: &mut dyn Write, cluster: &Cluster, verbose: bool) -> io::
         }
         let config = &file.config;
         let settings = if verbose {
-            settings(config) + "\n  " + &losses(config) + "\n"
+            format!(
+                "{}\n  {}\n  {}\n",
+                settings(config),
+                losses(config),
+                detection(config)
+            )
         } else {
-            losses(config)
+            format!("{}\n  {}", losses(config), detection(config))
         };
         let name = sanitized(file.document.name());
         match shown.iter_mut().find(|(other, _)| *other == settings) {
@@ -63,6 +69,23 @@ fn settings(config: &Config) -> String {
         text.push_str(&line(&link));
     }
     text
+}
+
+/// Describes how ringwright judges silence, and the longest pause of a host that the cluster survives.
+fn detection(config: &Config) -> String {
+    let timing = &config.totem.timing;
+    let [fast, patient] = [timing, &timing.patient()].map(|it| it.pause_survived().as_secs_f32());
+    match (timing.patience(), timing.failure_detection()) {
+        (Some(cause), _) => format!(
+            "ringwright is patient like corosync, as the file {cause}: a host may pause for {patient:.1} s"
+        ),
+        (None, FailureDetection::Fast) => {
+            format!("ringwright is fast, whatever runs on it: a host may pause for {fast:.1} s")
+        }
+        (None, _) => format!(
+            "ringwright is fast: a host may pause for {fast:.1} s; with services, Pacemaker or a corosync node it is patient: {patient:.1} s"
+        ),
+    }
 }
 
 /// Describes how long the cluster stops when a node is lost, and how many losses it survives.

@@ -1,9 +1,10 @@
 //! Tables in ringwright's own format.
 
 use std::fmt::Write;
+use std::time::Duration;
 
 use anstyle::{AnsiColor, Style};
-use ringwright_control::report::{Member, Status};
+use ringwright_control::report::{Detection, Member, Status};
 
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default();
@@ -36,6 +37,13 @@ pub(crate) fn status(status: &Status) -> String {
     line("Quorate", &format_args!("{style}{verdict}{style:#}"));
     let synchronised = if status.synchronised { "yes" } else { "no" };
     line("Synced", &synchronised);
+    if let Some(Detection { why, pause_ms, .. }) = &status.detection {
+        let pause = Duration::from_millis(*pause_ms).as_secs_f32();
+        line(
+            "Detection",
+            &format_args!("{why}; a host may pause for {pause:.1} s"),
+        );
+    }
     line(
         "Dropped",
         &format_args!(

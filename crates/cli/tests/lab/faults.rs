@@ -1,11 +1,16 @@
 //! Mixed rings under faults: after each, all nodes that reach each other agree on ring, members and quorum.
 
-use crate::hosts::{Kind, Lab, RINGWRIGHT};
+use crate::hosts::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT};
 
 /// Boots the cluster in this order and injects the faults.
 fn test_faults(name: &str, kinds: &str, boot_order: &[usize]) {
     let lab = Lab::up(name, kinds);
     let all: Vec<_> = lab.hosts().collect();
+    if !kinds.contains('C') {
+        let conf = lab.conf(QUORUM_PLAIN);
+        let fast = conf.replace("totem {\n", "totem {\n failure_detection: fast\n");
+        lab.hosts().for_each(|host| lab.configure(host, &fast));
+    }
     for &host in boot_order {
         lab.start(host);
     }
@@ -62,14 +67,15 @@ fn killed_and_restarted(lab: &Lab, host: usize) {
     until_all_joined(lab);
 }
 
-/// Checks that a ringwright node before the killed one noticed the refused token, instead of waiting for the timeout.
+/// Checks that in a fast ring, the ringwright node before the killed one noticed the refused token, instead of waiting for the timeout.
 pub(crate) fn assert_refusal_noticed(lab: &Lab, killed: usize) {
     let before = if killed == 1 {
         lab.hosts().count()
     } else {
         killed - 1
     };
-    if lab.kind(before) == Kind::Ringwright {
+    let is_fast = |host| !lab.log(host).contains("failure detection is patient");
+    if lab.kind(before) == Kind::Ringwright && is_fast(before) {
         let refusal = format!("the host of node {killed} refuses datagrams");
         let ours = lab.of_kind(Kind::Ringwright).into_iter();
         let logs: Vec<_> = ours.map(|host| lab.log(host)).collect();

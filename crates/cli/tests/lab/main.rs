@@ -6,6 +6,7 @@ mod addresses;
 mod bench;
 mod client;
 mod conflicts;
+mod detection;
 mod faults;
 mod garbage;
 mod hosts;

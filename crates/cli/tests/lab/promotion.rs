@@ -146,6 +146,8 @@ fn another_instance_is_promoted_after_a_loss() {
         &format!("crm_attribute -Q -G -N n{second} -p db"),
     );
     assert_eq!(String::from_utf8_lossy(&score.stdout).trim(), "10");
+    lab.start(first);
+    lab.until_quorum(&[1, 2, 3], true);
     lab.assert_healthy();
 }
 

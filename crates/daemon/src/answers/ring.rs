@@ -1,7 +1,7 @@
 //! Answers about the ring, its quorum and its groups.
 
 use ringwright_control::report::{
-    Change, Device, GroupEvent, Member, Payload, Quorum, Sender, Voter, Votes,
+    Change, Detection, Device, GroupEvent, Member, Payload, Quorum, Sender, Voter, Votes,
 };
 use ringwright_node::group::{self, Process, Reason};
 use ringwright_node::quorum::{Info, info_flag};
@@ -23,6 +23,17 @@ pub(crate) fn members(node: &Node) -> Vec<Member> {
         }
     });
     members.collect()
+}
+
+/// Returns how the node's ring judges silence.
+pub(crate) fn detection(node: &Node) -> Detection {
+    let ring = node.engine().ring();
+    let (mode, pause) = (ring.mode(), ring.timing().pause_survived());
+    Detection {
+        mode: if mode.is_patient() { "patient" } else { "fast" }.into(),
+        why: mode.to_string(),
+        pause_ms: u64::try_from(pause.as_millis()).unwrap_or(u64::MAX),
+    }
 }
 
 /// Returns the node's quorum state.

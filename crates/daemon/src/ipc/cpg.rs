@@ -12,6 +12,7 @@ use ringwright_node::group::{JoinError, PartialKind, Process as Member};
 use ringwright_node::{GroupName, Rejected};
 use tracing::{debug, warn};
 
+use super::followers::Following;
 use super::groups::{Process, State};
 use super::handles::Handles;
 use super::hub::Hub;
@@ -32,6 +33,7 @@ struct Membership {
     group: GroupName,
     process: Rc<Process>,
     session: Option<GroupSession>,
+    _following: Following,
 }
 
 impl Drop for Membership {
@@ -130,6 +132,7 @@ impl Session {
             let busy = is_leaving && membership.group != group;
             return Err(if busy { Code::Busy } else { Code::Exist });
         }
+        let following = self.hub.add_follower().await;
         if self.hub.groups.has(&group, pid) {
             return Err(Code::Exist);
         }
@@ -152,6 +155,7 @@ impl Session {
             group: group.clone(),
             process,
             session: None,
+            _following: following,
         };
         match handle.join_as(pid, group).await {
             Ok(mut session) => {

@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use tokio::sync::Notify;
 
+use super::followers::{Followers, Following};
 use super::groups::Groups;
 use super::shutdown::Shutdowns;
 use super::view::{Listeners, View};
@@ -21,6 +22,7 @@ pub(super) struct Hub {
     /// True once the services were synchronised for the first time.
     pub(super) is_ready: Cell<bool>,
     pub(super) listeners: Listeners,
+    pub(super) followers: Rc<Followers>,
     pub(super) groups: Groups,
     pub(super) shutdowns: Shutdowns,
     /// Notified when a program starts to track the statistics.
@@ -28,6 +30,11 @@ pub(super) struct Hub {
 }
 
 impl Hub {
+    /// Counts a program as a follower of the membership while the result exists.
+    pub(super) async fn add_follower(&self) -> Following {
+        self.followers.add(&self.daemon.handle).await
+    }
+
     pub(super) fn new(daemon: Rc<Daemon>, stop: Rc<Notify>) -> Self {
         Self {
             has_votes: daemon.file.keys().contains_key("quorum.provider"),
@@ -36,6 +43,7 @@ impl Hub {
             view: RefCell::default(),
             is_ready: Cell::new(false),
             listeners: Listeners::default(),
+            followers: Rc::default(),
             groups: Groups::default(),
             shutdowns: Shutdowns::default(),
             stats_followed: Notify::new(),

@@ -7,6 +7,7 @@ mod cfg;
 mod cmap;
 mod cpg;
 mod follow;
+mod followers;
 mod groups;
 mod handles;
 mod hub;

@@ -9,6 +9,7 @@ use ringwright_ipc::message::quorum::{self, Request, track};
 use ringwright_ipc::{Code, Message};
 use ringwright_node::NodeId;
 
+use super::followers::Following;
 use super::hub::Hub;
 use super::outbox::Outbox;
 use super::view::{Subscriber, Update, View};
@@ -16,6 +17,7 @@ use super::view::{Subscriber, Update, View};
 pub(super) struct Session {
     hub: Rc<Hub>,
     tracker: Rc<Tracker>,
+    following: Option<Following>,
 }
 
 /// The part of a session that receives events.
@@ -34,21 +36,28 @@ impl Session {
             is_tracking: Cell::new(false),
         });
         hub.listeners.add(&tracker);
-        Self { hub, tracker }
+        Self {
+            hub,
+            tracker,
+            following: None,
+        }
     }
 
-    pub(super) fn answer(&self, request: &Bytes) -> Result<Message, Malformed> {
+    pub(super) async fn answer(&mut self, request: &Bytes) -> Result<Message, Malformed> {
         let tracker = &self.tracker;
         let has_provider = self.hub.has_votes;
         Ok(match Request::decode(request)? {
             Request::Quorate => quorum::quorate(self.hub.view.borrow().quorate),
             Request::Track(flags) => {
+                let changes = flags & (track::CHANGES | track::CHANGES_ONLY) != 0;
+                if changes {
+                    self.following = Some(self.hub.add_follower().await);
+                }
                 if flags & (track::CURRENT | track::CHANGES) != 0 && has_provider {
                     let view = self.hub.view.borrow();
                     tracker.nodes(&view, &[], &[]);
                     tracker.state(&view);
                 }
-                let changes = flags & (track::CHANGES | track::CHANGES_ONLY) != 0;
                 let was_tracking = tracker
                     .is_tracking
                     .replace(tracker.is_tracking.get() || changes);
@@ -56,6 +65,7 @@ impl Session {
             }
             Request::Untrack => {
                 tracker.is_tracking.set(false);
+                self.following = None;
                 quorum::untracked()
             }
             Request::Provider => quorum::provider(has_provider),

@@ -1,6 +1,5 @@
 //! Accepts programs and answers their requests.
 
-use std::future::pending;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
@@ -47,9 +46,8 @@ pub(crate) async fn serve(daemon: Rc<Daemon>, stop: Rc<Notify>) {
         };
     }
     tasks.spawn_local(Rc::clone(&hub).follow_stats());
-    follow::follow(&hub).await;
-    // The node has ended; its owner stops this task and its subtasks.
-    pending::<()>().await;
+    let followers = hub.followers.watch(&hub.daemon.handle);
+    tokio::join!(follow::follow(&hub), followers);
 }
 
 impl Hub {
@@ -184,7 +182,7 @@ async fn answer(
 enum Session {
     Cmap(cmap::Session),
     Cfg(cfg::Session),
-    Cpg(cpg::Session),
+    Cpg(Box<cpg::Session>),
     Quorum(quorum::Session),
     Votequorum(votequorum::Session),
 }
@@ -195,7 +193,7 @@ impl Session {
         match service {
             Service::Cmap => Self::Cmap(cmap::Session::new(hub, outbox)),
             Service::Cfg => Self::Cfg(cfg::Session::new(hub, outbox, program.is_pacemaker())),
-            Service::Cpg => Self::Cpg(cpg::Session::new(hub, outbox)),
+            Service::Cpg => Self::Cpg(Box::new(cpg::Session::new(hub, outbox))),
             Service::Quorum => Self::Quorum(quorum::Session::new(hub, outbox)),
             Service::Votequorum => Self::Votequorum(votequorum::Session::new(hub, outbox)),
         }
@@ -207,7 +205,7 @@ impl Session {
             Self::Cmap(session) => session.answer(request).await.map(Some),
             Self::Cfg(session) => session.answer(request).await.map(Some),
             Self::Cpg(session) => session.answer(request).await,
-            Self::Quorum(session) => session.answer(request).map(Some),
+            Self::Quorum(session) => session.answer(request).await.map(Some),
             Self::Votequorum(session) => session.answer(request).await.map(Some),
         };
         answer.unwrap_or_else(|malformed| {

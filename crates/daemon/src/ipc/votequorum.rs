@@ -12,6 +12,7 @@ use ringwright_ipc::{Code, Message};
 use ringwright_node::quorum::CallError;
 use ringwright_node::{DeviceCall, Event, QuorumCall, Rejected};
 
+use super::followers::Following;
 use super::hub::Hub;
 use super::outbox::Outbox;
 use super::view::{Subscriber, Update, View};
@@ -19,6 +20,7 @@ use super::view::{Subscriber, Update, View};
 pub(super) struct Session {
     hub: Rc<Hub>,
     tracker: Rc<Tracker>,
+    following: Option<Following>,
 }
 
 /// The part of a session that receives events.
@@ -35,10 +37,14 @@ impl Session {
             context: Cell::new(None),
         });
         hub.listeners.add(&tracker);
-        Self { hub, tracker }
+        Self {
+            hub,
+            tracker,
+            following: None,
+        }
     }
 
-    pub(super) async fn answer(&self, request: &Bytes) -> Result<Message, Malformed> {
+    pub(super) async fn answer(&mut self, request: &Bytes) -> Result<Message, Malformed> {
         let handle = &self.hub.daemon.handle;
         Ok(match Request::decode(request)? {
             Request::Info(id) => {
@@ -46,11 +52,17 @@ impl Session {
                 votequorum::info(info.await.ok().flatten().as_ref())
             }
             Request::Call(call) => votequorum::done(code(&self.call(call).await)),
-            Request::Track(context, flags) => votequorum::done(self.track(context, flags)),
-            Request::Untrack => votequorum::done(match self.tracker.context.take() {
-                Some(_) => Code::Ok,
-                None => Code::NotExist,
-            }),
+            Request::Track(context, flags) => {
+                if flags & (track::CHANGES | track::CHANGES_ONLY) != 0 {
+                    self.following = Some(self.hub.add_follower().await);
+                }
+                votequorum::done(self.track(context, flags))
+            }
+            Request::Untrack => {
+                self.following = None;
+                let tracked = self.tracker.context.take();
+                votequorum::done(tracked.map_or(Code::NotExist, |_| Code::Ok))
+            }
         })
     }
 

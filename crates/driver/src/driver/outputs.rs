@@ -35,6 +35,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             }
             match output {
                 Output::Store(stable) => self.store(stable).await?,
+                Output::Reserve(stable) => self.saver.reserve(stable),
                 Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
                 Output::Group(event) => {
                     self.feed.send_group(&event);

@@ -1,8 +1,13 @@
-//! Stores the ring sequence, blocking the loop.
+//! Stores the ring's state: ahead of time while the loop runs, or, if the node can't go on without it, while the loop waits.
 
+use std::future::pending;
+use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use ringwright_node::Stable;
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 
@@ -11,38 +16,111 @@ use crate::request::Control;
 use crate::store::STORE_PAUSES;
 use crate::{Ended, Executor, Store, Transport};
 
+type Writing = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
+
+/// Saves one state at a time, and repeats that until it succeeds.
+#[derive(Default)]
+pub(super) struct StableSaver {
+    /// The state to save, and the attempt in progress.
+    next: Option<Stable>,
+    writing: Option<(Stable, Writing)>,
+    /// After a failure: the time of the next attempt, and the pause after it.
+    retry: Option<(Instant, Duration)>,
+    /// The ring sequence that the node waits for.
+    reserving: Option<u64>,
+}
+
+impl StableSaver {
+    /// Begins to save a reservation.
+    pub(super) fn reserve(&mut self, stable: Stable) {
+        (self.next, self.reserving) = (Some(stable), Some(stable.ring_seq));
+    }
+
+    /// Returns the ring sequence of a reservation once it is saved; pending while there is none. Cancel safe.
+    pub(super) async fn reserved(&mut self, store: &Arc<Mutex<impl Store>>) -> u64 {
+        while !self.is_done() {
+            // The attempt has reported its failure.
+            let _ = self.attempt(store).await;
+        }
+        match self.reserving.take() {
+            Some(seq) => seq,
+            None => pending().await,
+        }
+    }
+
+    /// Completes an attempt in progress. Otherwise it might overwrite what the next node in this directory saves.
+    pub(super) async fn finish(&mut self) {
+        if let Some((_, writing)) = self.writing.take() {
+            // No ring depends on it.
+            let _ = writing.await;
+        }
+    }
+
+    fn is_done(&self) -> bool {
+        self.next.is_none() && self.writing.is_none()
+    }
+
+    /// Completes the attempt in progress, or makes the next one. Cancel safe.
+    async fn attempt(&mut self, store: &Arc<Mutex<impl Store>>) -> io::Result<()> {
+        if let (None, Some((at, _))) = (&self.writing, self.retry) {
+            sleep_until(at).await;
+        }
+        if let Some(stable) = self.next.take_if(|_| self.writing.is_none()) {
+            let store = Arc::clone(store);
+            let writing = async move { store.lock().await.save(stable).await };
+            self.writing = Some((stable, Box::pin(writing)));
+        }
+        let Some((stable, writing)) = &mut self.writing else {
+            return Ok(());
+        };
+        let (stable, result) = (*stable, writing.await);
+        self.writing = None;
+        match (&result, self.retry.take()) {
+            (Ok(()), None) => {}
+            (Ok(()), Some(_)) => info!("the ring's state is stored again"),
+            (Err(why), retry) => {
+                if retry.is_none() {
+                    error!(
+                        "cannot store the ring's state: {why}; until that succeeds, this node may be unable to join a ring"
+                    );
+                }
+                let pause = retry.map_or(STORE_PAUSES.0, |(_, pause)| pause);
+                self.retry = Some((Instant::now() + pause, (pause * 2).min(STORE_PAUSES.1)));
+                self.next.get_or_insert(stable);
+            }
+        }
+        result
+    }
+}
+
 impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
-    /// Makes a ring sequence durable. No commit token may be sent before that, so if storing fails, the node pauses and retries.
-    /// To its peers it looks like a paused process: they continue without it and let it rejoin afterwards.
+    /// Makes a state durable before the node goes on: its first ring sequence, or the expected votes. If storing fails, the node
+    /// pauses and retries. To its peers it looks like a paused process: they continue without it and let it rejoin afterwards.
     pub(super) async fn store(&mut self, stable: Stable) -> Result<(), Ended> {
-        let mut pause = STORE_PAUSES.0;
-        let mut waiting = Vec::new();
-        while let Err(why) = self.store.save(stable).await {
-            if self.leaving || !self.has_handles {
-                return Err(Ended::Store(Arc::new(why)));
-            }
-            if pause == STORE_PAUSES.0 {
-                error!(
-                    "cannot store the ring's state: {why}; this node can't join a ring until that succeeds"
-                );
-            }
-            let retry_at = Instant::now() + pause;
-            loop {
-                tokio::select! {
-                    () = sleep_until(retry_at) => break,
-                    control = self.inbox.control.recv() => match control {
-                        Some(Control::Leave) | None => return Err(Ended::Store(Arc::new(why))),
-                        Some(query @ (Control::Query(_) | Control::Counters(_) | Control::Statistics(_))) => {
-                            self.on_control(Some(query))?;
-                        }
-                        Some(other) => waiting.push(other),
+        self.saver.next = Some(stable);
+        let (mut failure, mut waiting) = (None, Vec::new());
+        while !self.saver.is_done() {
+            let control = tokio::select! {
+                biased;
+                result = self.saver.attempt(&self.store) => {
+                    failure = result.err().map(Arc::new);
+                    match &failure {
+                        Some(_) if self.leaving || !self.has_handles => None,
+                        _ => continue,
                     }
                 }
+                control = self.inbox.control.recv(), if failure.is_some() => control,
+            };
+            match (control, &failure) {
+                (Some(Control::Leave) | None, Some(why)) => {
+                    return Err(Ended::Store(Arc::clone(why)));
+                }
+                (
+                    query @ Some(Control::Query(_) | Control::Counters(_) | Control::Statistics(_)),
+                    _,
+                ) => self.on_control(query)?,
+                (other, _) => waiting.extend(other),
             }
-            pause = (pause * 2).min(STORE_PAUSES.1);
-        }
-        if pause > STORE_PAUSES.0 {
-            info!("the ring's state is stored again");
         }
         self.delayed.extend(waiting);
         Ok(())

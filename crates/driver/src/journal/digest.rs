@@ -14,8 +14,12 @@ impl Digest {
     /// Adds an output to the digest.
     pub fn output(&mut self, output: &Output) {
         match output {
-            Output::Store(stable) => {
-                self.number(1);
+            Output::Store(stable) | Output::Reserve(stable) => {
+                self.number(if matches!(output, Output::Store(_)) {
+                    1
+                } else {
+                    11
+                });
                 self.number(stable.ring_seq);
                 self.number(stable.expected_votes.map_or(u64::MAX, u64::from));
             }

@@ -11,6 +11,7 @@ use std::io;
 
 use ringwright_node::manager::{Change, Event, Input, Output};
 use ringwright_node::{Config, NodeEntry};
+use tokio::sync::Mutex;
 
 pub use executor::{Executor, NoExecutor};
 pub use leader::Leadership;
@@ -62,7 +63,7 @@ impl<E: Executor> Resources<E> {
     }
 
     /// Returns the manager's next input; pending while nothing is in progress. Cancel safe.
-    pub(crate) async fn next(&mut self, store: &mut impl Store) -> Input {
+    pub(crate) async fn next(&mut self, store: &Mutex<impl Store>) -> Input {
         tokio::select! {
             biased;
             job = self.jobs.next() => job,

@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use ringwright_node::manager::{ConfigMark, Input, StoredCib};
+use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 
@@ -31,7 +32,7 @@ impl ConfigSaver {
 
     /// Saves pending configurations, and returns the node's input when one is saved; pending while there is nothing to save. Cancel
     /// safe.
-    pub(crate) async fn saved(&mut self, store: &mut impl Store) -> Input {
+    pub(crate) async fn saved(&mut self, store: &Mutex<impl Store>) -> Input {
         loop {
             let Some((_, saving)) = &mut self.saving else {
                 self.begin(store).await;
@@ -48,13 +49,18 @@ impl ConfigSaver {
         }
     }
 
-    async fn begin(&mut self, store: &mut impl Store) {
+    async fn begin(&mut self, store: &Mutex<impl Store>) {
         if self.next.is_none() {
             return pending().await;
         }
         if let Some((at, _)) = self.retry {
             sleep_until(at).await;
         }
+        // Waiting in the lock's queue would block the loop's own stores, during which this isn't polled. The loop comes back here
+        // whenever they end.
+        let Ok(mut store) = store.try_lock() else {
+            return pending().await;
+        };
         if let Some(base) = self.next.take() {
             let saving = store.save_base(base.clone());
             self.saving = Some((base, Box::pin(saving)));

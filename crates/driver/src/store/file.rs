@@ -15,7 +15,7 @@ use crate::private_files;
 ///
 /// | file | content |
 /// |---|---|
-/// | `ringid_N`, where N is the node id | the ring sequence: 8 bytes, little endian |
+/// | `ringid_N`, where N is the node id | the highest ring sequence that may be in use: 8 bytes, little endian |
 /// | `ev_tracking` | the highest expected votes: 4 bytes, little endian |
 /// | `cib.xml` | the resource configuration; corosync has no such file |
 /// | `cib.previous.xml` | the previous resource configuration |

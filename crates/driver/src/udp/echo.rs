@@ -10,6 +10,8 @@ use socket2::{Domain, Protocol, SockRef, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time;
 
+use super::knock::Knocks;
+
 /// Time after the last ping when a raw socket is closed, since the kernel copies all of the host's ICMP packets to it.
 const OPEN_TIME: Duration = Duration::from_secs(2);
 
@@ -22,6 +24,7 @@ pub(crate) struct Echo {
     open: Option<Open>,
     /// True if this process may not ping.
     forbidden: bool,
+    knocks: Knocks,
 }
 
 #[derive(Debug)]
@@ -52,19 +55,30 @@ impl Echo {
         // An unreachable host is treated like one that doesn't answer. Tokio wouldn't send before it has polled a new socket.
         let to = SocketAddr::new(host, 0).into();
         let _ = SockRef::from(&open.socket).send_to(&request, &to);
+        self.knocks.on_ping(own, host, open.last);
     }
 
     /// Waits for a packet.
     pub(crate) async fn ready(&self) {
         match &self.open {
             // The next receive returns the error again.
-            Some(open) => open.socket.readable().await.unwrap_or_default(),
+            Some(open) => tokio::select! {
+                biased;
+                _ = open.socket.readable() => {}
+                () = self.knocks.ready() => {}
+            },
             None => pending().await,
         }
     }
 
     /// Returns the next host that has answered.
     pub(crate) fn answer(&mut self) -> Option<IpAddr> {
+        let host = self.reply().or_else(|| self.knocks.answer())?;
+        self.knocks.forget(host);
+        Some(host)
+    }
+
+    fn reply(&mut self) -> Option<IpAddr> {
         let open = self.open.as_ref()?;
         let mut packet = [0; 128];
         loop {

@@ -107,6 +107,7 @@ impl Options {
                         nodes,
                         token: self.token,
                         token_coefficient: self.token_coefficient,
+                        is_patient: self.sweep.patient,
                         loss: disturbance.loss(),
                         latency: 50,
                     };
@@ -232,11 +233,12 @@ fn picture(options: &Options, runs: &[Run]) -> Chart {
     Chart {
         title: "Spurious ring changes".into(),
         subtitle: format!(
-            "mean, min and max of {} of {} s of virtual time; token {} ms + {} ms per node beyond two",
+            "mean, min and max of {} of {} s of virtual time; token {} ms + {} ms per node beyond two; ringwright is {}",
             counted(options.sweep.seeds, "run"),
             options.seconds,
             options.token,
-            options.token_coefficient
+            options.token_coefficient,
+            super::detection(options.sweep.patient),
         ),
         lines: options
             .sweep

@@ -62,11 +62,12 @@ pub(super) struct Hosts {
     daemons: Vec<Option<Child>>,
 }
 
-/// The ring's timeouts, in milliseconds.
+/// The ring's timeouts, in milliseconds, and whether ringwright waits for them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Timers {
     pub(super) token: u32,
     pub(super) token_coefficient: u32,
+    pub(super) is_patient: bool,
 }
 
 impl Program {
@@ -297,11 +298,13 @@ fn conf(count: u32, timers: Timers, transport: Transport) -> String {
     let Timers {
         token,
         token_coefficient,
+        is_patient,
     } = timers;
+    let detection = super::detection(is_patient);
     let transport = transport.keys();
     let mut conf = format!(
         "totem {{\n version: 2\n cluster_name: bench\n {transport}\n token: {token}\n \
-         token_coefficient: {token_coefficient}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
+         token_coefficient: {token_coefficient}\n failure_detection: {detection}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
     );
     for node in 1..=count {
         let _ = writeln!(

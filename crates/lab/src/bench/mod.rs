@@ -23,6 +23,11 @@ fn program(implementation: Implementation) -> String {
     }
 }
 
+/// Returns the value of `totem.failure_detection` for ringwright nodes.
+fn detection(is_patient: bool) -> &'static str {
+    if is_patient { "patient" } else { "fast" }
+}
+
 /// Parses a percentage such as `2.5` and returns it in permille.
 pub(crate) fn permille(text: &str) -> Result<u32, String> {
     let percent: f64 = text

@@ -23,6 +23,9 @@ pub(crate) struct Sweep {
         default_value = "ringwright,corosync-3.1.7"
     )]
     pub(crate) implementations: Vec<Implementation>,
+    /// Let ringwright wait as long as corosync (`failure_detection: patient`) instead of detecting failures fast
+    #[arg(long)]
+    pub(crate) patient: bool,
     /// Datagram loss in each direction, % [default: 0; for `changes` 0,5,10,20]
     #[arg(long, value_name = "PERCENT", value_delimiter = ',', value_parser = permille)]
     pub(crate) loss: Vec<u32>,

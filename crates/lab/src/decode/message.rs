@@ -23,6 +23,9 @@ pub(super) fn fields(message: &Message) -> Fields {
         Message::Cfg(message) => cfg(message),
         Message::Cpg(message) => cpg(message),
         Message::Votequorum(message) => votequorum(message),
+        Message::Stance(stance) => {
+            Fields::new("ringwright stance").with("stance", u32::from(*stance))
+        }
         Message::Unknown {
             service,
             function,

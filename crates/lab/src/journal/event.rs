@@ -27,7 +27,7 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
                 .with("to", to)
                 .with("bytes", len)
         }
-        Output::Store(stable) => {
+        Output::Store(stable) | Output::Reserve(stable) => {
             EntryBody::new("store", format!("stores ring sequence {}", stable.ring_seq))
                 .at(Detail::Inputs)
                 .with("ring_seq", stable.ring_seq)

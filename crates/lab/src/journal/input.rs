@@ -1,5 +1,6 @@
 //! Describes a node's inputs.
 
+use bytes::Bytes;
 use ringwright_node::{Config, GroupName, Input, LinkHint, QuorumCall};
 use ringwright_totem::wire::Frame;
 
@@ -9,22 +10,18 @@ use super::resource;
 
 pub(super) fn describe(input: &Input) -> EntryBody {
     match input {
-        Input::Datagram(datagram) => {
-            let frame = Frame::decode(datagram).ok();
-            let kind = frame
-                .as_ref()
-                .map_or_else(|| other_name(datagram), frame_name);
-            let node = frame.as_ref().and_then(frame_sender);
-            let from = node.map_or_else(|| "unknown".into(), |node| format!("node {node}"));
-            let len = datagram.len();
-            EntryBody::new("datagram", format!("<- {from}: {kind}, {len} bytes"))
-                .at(Detail::Inputs)
-                .with("type", kind)
-                .with("from", node.map(|node| node.0))
-                .with("bytes", len)
-        }
+        Input::Datagram(datagram) => received(datagram),
         Input::Timeout => EntryBody::new("timeout", "a deadline").at(Detail::Inputs),
         Input::LinkHint(hint) => link_hint(*hint),
+        Input::Reserved(seq) => EntryBody::new("stored", format!("ring sequence {seq} is stored"))
+            .at(Detail::Inputs)
+            .with("ring_seq", *seq),
+        Input::Followed(is_followed) => {
+            let who = if *is_followed { "a" } else { "no" };
+            EntryBody::new("followed", format!("{who} program follows the membership"))
+                .at(Detail::Groups)
+                .with("followed", *is_followed)
+        }
         Input::JoinGroup { pid, group } => {
             of_process("join", format!("process {pid} joins"), *pid, group).at(Detail::Groups)
         }
@@ -71,6 +68,21 @@ pub(super) fn describe(input: &Input) -> EntryBody {
         Input::Resource(input) => resource::describe(input),
         Input::Leave => EntryBody::new("leaving", "is asked to leave"),
     }
+}
+
+fn received(datagram: &Bytes) -> EntryBody {
+    let frame = Frame::decode(datagram).ok();
+    let kind = frame
+        .as_ref()
+        .map_or_else(|| other_name(datagram), frame_name);
+    let node = frame.as_ref().and_then(frame_sender);
+    let from = node.map_or_else(|| "unknown".into(), |node| format!("node {node}"));
+    let len = datagram.len();
+    EntryBody::new("datagram", format!("<- {from}: {kind}, {len} bytes"))
+        .at(Detail::Inputs)
+        .with("type", kind)
+        .with("from", node.map(|node| node.0))
+        .with("bytes", len)
 }
 
 /// Describes the action of a process in a group.

@@ -373,7 +373,8 @@ impl Manager {
             Next::Over => {
                 let result = fence.sequence.result();
                 fence.state = if result.is_ok() && heard && !fence.restarted {
-                    FenceState::Watching(now + self.own_lease.usual * 2)
+                    // The ring needs this long to notice that the node is gone.
+                    FenceState::Watching(now + self.lease_length.outage() * 2)
                 } else {
                     FenceState::Over {
                         result,

@@ -29,6 +29,7 @@ pub struct Config {
     pub(super) net_mtu: usize,
     pub(super) config_version: u64,
     pub(super) quorum: Option<quorum::Options>,
+    pub(super) reserves: bool,
 }
 
 impl Config {
@@ -43,6 +44,7 @@ impl Config {
             net_mtu: NET_MTU_DEFAULT,
             config_version: 0,
             quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.0))),
+            reserves: false,
         }
     }
 
@@ -73,6 +75,14 @@ impl Config {
     #[must_use]
     pub fn with_quorum(mut self, options: Option<quorum::Options>) -> Self {
         self.quorum = options;
+        self
+    }
+
+    /// Declares that the host carries out [`Output::Reserve`](crate::Output::Reserve), so that no ring waits for this node's disk. A
+    /// running node keeps its setting. Default: no; the commit token then waits for each [`Output::Store`](crate::Output::Store).
+    #[must_use]
+    pub fn with_reservation(mut self, reserves: bool) -> Self {
+        self.reserves = reserves;
         self
     }
 

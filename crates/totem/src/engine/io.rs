@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::config::{Config, ConfigError};
 use crate::group::{self, JoinError, Undeliverable};
-use crate::ring::{self, Configuration, LinkHint, Target};
+use crate::ring::{self, Cause, Configuration, LinkHint, Target};
 use crate::wire::service::cfg;
 use crate::wire::service::cpg::GroupName;
 use crate::wire::service::votequorum::DeviceName;
@@ -22,7 +22,7 @@ pub(super) const ATOMIC_MAX: usize = PAYLOAD_MAX - 1024;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stable {
-    /// The last ring sequence; 0 on the first start.
+    /// The last ring sequence, or a higher one that was reserved; 0 on the first start.
     pub ring_seq: u64,
     /// The highest expected votes, with `expected_votes_tracking`.
     pub expected_votes: Option<u32>,
@@ -38,6 +38,16 @@ pub enum Input {
     Timeout,
     /// The host has information about the path to other nodes.
     LinkHint(LinkHint),
+    /// [`Output::Reserve`] was carried out for this ring sequence.
+    Reserved(u64),
+    /// Something that needs a patient ring has begun or ended on this node. The members are told before any later message of this
+    /// node.
+    Need {
+        /// [`Cause::Program`] or [`Cause::Services`].
+        cause: Cause,
+        /// False if it has ended.
+        applies: bool,
+    },
     /// A local process joins a group.
     JoinGroup {
         /// The process.
@@ -202,6 +212,9 @@ impl core::error::Error for Rejected {}
 pub enum Output {
     /// Persist this before carrying out any later output.
     Store(Stable),
+    /// Persist this while later outputs are carried out, but before a later [`Output::Store`]; then answer with
+    /// [`Input::Reserved`]. Only with [`Config::with_reservation`], and one at a time.
+    Reserve(Stable),
     /// Send a datagram.
     Transmit {
         /// The destination.

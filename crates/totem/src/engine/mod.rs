@@ -6,10 +6,11 @@ mod io;
 mod queues;
 mod reload;
 mod services;
+mod stance;
 mod votes;
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use bytes::Bytes;
@@ -19,7 +20,7 @@ use crate::group::{
 };
 use crate::quorum::Votequorum;
 pub use crate::ring::Target;
-use crate::ring::{self, Configuration, PhaseName, Ring, RingConfig};
+use crate::ring::{self, Cause, Configuration, PhaseName, Ring, RingConfig, Stance};
 use crate::sync::{Action, ConfigVersion, Sync};
 use crate::wire::Arena;
 use crate::wire::service::cpg::{GroupName, Reason};
@@ -50,6 +51,9 @@ pub struct Engine {
     /// Configuration reloaded during synchronisation, to be announced to the other members afterwards.
     #[cfg_attr(feature = "snapshot", serde(rename = "untold"))]
     unannounced: Option<Box<Config>>,
+    /// What runs on this node that needs patience, and the stance that was last sent on this ring.
+    needs: BTreeSet<Cause>,
+    announced: Option<Stance>,
     groups: Groups,
     stable: Stable,
     /// Deadline for sending the last messages of a graceful exit.
@@ -86,6 +90,7 @@ impl Engine {
             net_mtu,
             config_version,
             quorum,
+            reserves,
         } = config;
         let mut outputs = VecDeque::new();
         let mut votes = None;
@@ -101,7 +106,9 @@ impl Engine {
             votes = Some(service);
             services.push(VOTEQUORUM);
         }
-        let ring_config = RingConfig::new(me, nodes).with_timing(timing);
+        let ring_config = RingConfig::new(me, nodes)
+            .with_timing(timing)
+            .with_reservation(reserves);
         let ring = Ring::new(ring_config, stable.ring_seq, seed, now);
         let mut engine = Self {
             me,
@@ -119,6 +126,8 @@ impl Engine {
             version: ConfigVersion::new(config_version),
             quorum: votes,
             unannounced: None,
+            needs: BTreeSet::new(),
+            announced: None,
             groups: Groups::new(me),
             stable,
             leaving: None,
@@ -135,7 +144,12 @@ impl Engine {
     pub fn handle_input(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         self.now = now;
         match input {
-            Input::Datagram(_) | Input::Timeout | Input::LinkHint(_) | Input::Leave
+            Input::Datagram(_)
+            | Input::Timeout
+            | Input::LinkHint(_)
+            | Input::Leave
+            | Input::Reserved(_)
+            | Input::Need { .. }
                 if self.left =>
             {
                 return Ok(());
@@ -145,6 +159,8 @@ impl Engine {
             }
             Input::Timeout => self.on_timeout(),
             Input::LinkHint(hint) => self.ring.handle_link_hint(now, hint, &mut self.queues),
+            Input::Reserved(seq) => self.ring.handle_reserved(now, seq, &mut self.queues),
+            Input::Need { cause, applies } => self.set_need(cause, applies),
             Input::Leave => self.leave(),
             _ if self.leaving.is_some() || self.left => return Err(Rejected::Leaving),
             Input::JoinGroup { pid, group } => {
@@ -252,7 +268,7 @@ impl Engine {
         self.ring.check();
         let (stored, current) = (self.stable.ring_seq, self.ring.ring_id().seq);
         assert!(
-            stored <= current,
+            stored <= current || self.ring.reserves(),
             "ring sequence {stored} is stored, but {current} is current"
         );
     }
@@ -456,6 +472,10 @@ impl Engine {
                     self.stable.ring_seq = ring_seq;
                     self.outputs.push_back(Output::Store(self.stable));
                 }
+                ring::Output::Reserve(ring_seq) => {
+                    self.stable.ring_seq = ring_seq;
+                    self.outputs.push_back(Output::Reserve(self.stable));
+                }
                 ring::Output::Transmit { to, bytes } => {
                     self.outputs.push_back(Output::Transmit { to, bytes });
                 }
@@ -498,6 +518,7 @@ impl Engine {
             quorum.sync_init(self.now, members, *ring_id);
         }
         self.event(Event::Regular(configuration));
+        self.announced = None;
     }
 
     fn on_packet(&mut self, from: NodeId, packet: &Bytes) {
@@ -600,6 +621,7 @@ impl Engine {
             Message::Cfg(cfg::Message::CryptoReconfig { phase }) => {
                 self.event(Event::Rekey { by: from, phase });
             }
+            Message::Stance(stance) => self.ring.note_stance(from, Stance::decode(stance)),
             Message::Cfg(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {}
         }
         self.take_sync_actions();

@@ -45,6 +45,7 @@ impl Engine {
         self.check_again(&config).map_err(Rejected::Config)?;
         let Config { nodes, timing, .. } = &*config;
         self.ring.reconfigure(self.now, nodes, timing);
+        self.announce_stance();
         self.unannounced = Some(config);
         if !self.queues.synchronising {
             self.announce_config();

@@ -16,6 +16,7 @@ impl Engine {
                     cmap::Reason::Sync,
                     version,
                 )));
+                self.announce_stance();
             }
             CPG => {
                 for message in self.groups.sync_process() {

@@ -99,6 +99,18 @@ impl Votequorum {
         })
     }
 
+    /// Returns true if quorum takes more than half of these votes now, and will while they stay. An operator or another node's file
+    /// may have changed votes, and some options outlast a reload.
+    #[must_use]
+    pub fn needs_majority_of(&self, votes: &[(NodeId, u32)]) -> bool {
+        let all: u64 = votes.iter().map(|(_, votes)| u64::from(*votes)).sum();
+        let is_listed = |(id, votes): &(NodeId, u32)| {
+            self.nodes.get(id).is_none_or(|node| node.votes <= *votes)
+        };
+        let may_sink = self.settings.last_man_standing || self.settings.allow_downscale;
+        u64::from(u32::from(self.quorum)) * 2 > all && !may_sink && votes.iter().all(is_listed)
+    }
+
     fn own_info_flags(&self) -> u32 {
         let settings = &self.settings;
         [

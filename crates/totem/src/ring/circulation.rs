@@ -10,6 +10,7 @@ use super::commit::Hop;
 use super::context::Context;
 use super::event::Event;
 use super::flow::Flow;
+use super::mode::Stance;
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
@@ -32,18 +33,15 @@ pub(super) struct Circulation {
     seq_unchanged: u32,
     /// Consecutive visits with an unchanged `aru`.
     aru_unchanged: u32,
+    /// When `aru` last changed or was complete, and the last visit that was counted since.
+    aru_since: Instant,
+    aru_counted: Instant,
     /// True if the representative holds the token, or this node believes so.
     held: bool,
-    /// Consecutive times that the idle token came back after little more than `detect_pulse`; at most [`SHORT_RESTS_MIN`].
-    #[cfg_attr(feature = "snapshot", serde(rename = "brisk"))]
-    short_rests: u32,
     /// The messages that this node resent at the previous visit.
     #[cfg_attr(feature = "snapshot", serde(default))]
     resent: Vec<u32>,
 }
-
-/// Number of short rests after which the representative is assumed to respect `detect_pulse`.
-const SHORT_RESTS_MIN: u32 = 5;
 
 /// Error returned when a token visit ends the ring for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +53,7 @@ impl Circulation {
             hop,
             token_seq: Seq::BEFORE_FIRST,
             accepted: now,
+            aru_since: now,
             ..Self::default()
         }
     }
@@ -69,6 +68,7 @@ impl Circulation {
         };
         token.retrans_flg = retrans_flg;
         cx.start(Timer::TokenLoss, cx.loss());
+        self.hop.since = cx.now;
         self.send(cx, &mut token);
     }
 
@@ -97,17 +97,12 @@ impl Circulation {
     fn note_pace(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
         cx.pace.note(cx.now, silence);
+        if self.token_seq != Seq::BEFORE_FIRST {
+            let transit = silence.saturating_sub(self.resting(cx));
+            cx.pace.note_transit(cx.now, transit);
+        }
         cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
-        if self.short_rests < SHORT_RESTS_MIN {
-            let short = (cx.timing.rest() + cx.timing.hold) / 2;
-            let rested_shortly = self.seq_unchanged >= idle && silence < short;
-            self.short_rests = if rested_shortly {
-                self.short_rests + 1
-            } else {
-                0
-            };
-        }
         if Seq(token.seq) == self.last_seq {
             if is_rep(cx) && !cx.timers.is_set(Timer::Merge) {
                 cx.start(Timer::Merge, cx.timing.merge);
@@ -120,10 +115,9 @@ impl Circulation {
         }
         self.last_seq = Seq(token.seq);
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
-        // A node that lacks a message that no member has declares itself failed after some visits. With a resting token, that would take
-        // minutes.
-        let hopeless = self.aru_unchanged > idle;
-        self.held = self.seq_unchanged >= idle && !wanted && !hopeless;
+        // A simulated corosync stands for one whose programs keep sending, and so keep the token moving while a message is missing.
+        let is_driven = self.aru_unchanged > idle && cx.stance() == Stance::COROSYNC;
+        self.held = self.seq_unchanged >= idle && !wanted && !is_driven;
 
         let warning = cx.timing.token * cx.timing.token_warning / 100;
         if cx.timing.token_warning > 0 && silence > warning {
@@ -139,24 +133,15 @@ impl Circulation {
 
     /// Returns true if the ring is quiet, no slow rotation lengthens timeouts any more, and it is known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
-        self.is_quiet(cx) && cx.pace.longest() <= self.resting(cx) * 5 / 4 && cx.pings.trials == 0
-    }
-
-    /// Returns how much longer the representative may hold the token than this node would, since corosync only uses `hold`.
-    fn longer_rest(&self, cx: &Context) -> Duration {
-        if self.held && !is_rep(cx) && self.short_rests < SHORT_RESTS_MIN {
-            cx.timing.hold.saturating_sub(cx.timing.rest())
-        } else {
-            Duration::ZERO
-        }
+        self.is_quiet(cx) && cx.pace.longest() <= self.resting(cx) * 5 / 4 && cx.has_tried_hosts()
     }
 
     /// Returns how long the token rests during one rotation.
     fn resting(&self, cx: &Context) -> Duration {
-        if self.held {
-            cx.timing.rest() + self.longer_rest(cx)
-        } else {
-            Duration::ZERO
+        match self.held {
+            false => Duration::ZERO,
+            true if cx.stances.is_corosync(cx.ring_id.rep) => cx.timing.hold,
+            true => cx.timing.rest(),
         }
     }
 
@@ -244,20 +229,35 @@ impl Circulation {
                 cx.me
             };
         }
-        if Seq(token.aru) == aru_before && token.aru_addr != NodeId(0) {
-            self.aru_unchanged += 1;
-        } else {
-            self.aru_unchanged = 0;
+        if Seq(token.aru) != aru_before || token.aru_addr == NodeId(0) {
+            (self.aru_unchanged, self.aru_since) = (0, cx.now);
+        } else if !self.held || cx.now >= self.aru_counted + cx.timing.hold {
+            // Our token rests more briefly than corosync's, which must not make this count faster.
+            (self.aru_unchanged, self.aru_counted) = (self.aru_unchanged + 1, cx.now);
         }
-        if self.aru_unchanged > cx.timing.fail_recv_const && token.aru_addr == cx.me {
+        if token.aru_addr == cx.me && self.has_missed_for_too_long(cx) {
             return Err(FailedToReceive);
         }
         Ok(())
     }
 
+    /// Returns true if this node has to give up on a missing message.
+    ///
+    /// corosync only counts visits: that takes less than a second on a busy ring, when the message may just be late, and half an hour
+    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle waits no longer.
+    fn has_missed_for_too_long(&self, cx: &Context) -> bool {
+        let is_counted = self.aru_unchanged > cx.timing.fail_recv_const;
+        if cx.stance() == Stance::COROSYNC {
+            return is_counted;
+        }
+        let is_late = cx.now.since(self.aru_since) > cx.timing.token + cx.timing.consensus;
+        is_late && (is_counted || self.is_quiet(cx) && !cx.mode.is_patient())
+    }
+
     /// Forwards the token, or holds it for a while if no node has anything to send.
     pub(super) fn forward(&mut self, cx: &mut Context, mut token: Token) {
         token.token_seq = token.token_seq.wrapping_add(1);
+        self.hop.since = cx.now;
         // The allowance for process pauses is added to the token's rest.
         let rest = self.resting(cx);
         let loss = cx.loss() + rest;
@@ -294,7 +294,7 @@ impl Circulation {
 
     /// Resends a token that was lost or not forwarded in time.
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
-        self.hop.transmit(cx, cx.timing.retransmit());
+        self.hop.retransmit(cx);
     }
 
     /// Releases the held token; the retransmission timer keeps running.
@@ -397,33 +397,47 @@ fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
 mod tests {
     use alloc::vec;
 
-    use super::super::RingConfig;
+    use super::super::timing::{Timing, TimingKeys};
+    use super::super::{FailureDetection, RingConfig};
     use super::*;
 
-    /// Returns true if the token rests after 100 visits without new messages, where the last message is `last`.
-    fn rests(last: u32) -> bool {
-        let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
+    /// Returns after how many seconds a node gives up on a message that it lacks, if the token comes each `rotation` ms. On a ring that
+    /// `is_busy`, other messages follow.
+    fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
+        let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]).with_timing(timing);
         let mut cx = Context::new(config, 0, 0, Instant::ZERO);
         let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
         let window = Window::default();
-        for token_seq in 0..100 {
+        for token_seq in 0.. {
             let mut token = Token {
                 ring_id: cx.ring_id,
-                seq: last,
+                seq: if is_busy { 1 + token_seq } else { 1 },
                 token_seq,
                 ..Token::default()
             };
+            cx.now = cx.now + Duration::from_millis(rotation);
             let before = circulation.accept(&mut cx, &token, &window);
-            let lowered =
-                circulation.lower_aru(&mut cx, &mut token, &window, before.expect("ours"));
-            assert_eq!(lowered, Ok(()));
+            let before = before.expect("ours");
+            if circulation.lower_aru(&mut cx, &mut token, &window, before) == Err(FailedToReceive) {
+                break;
+            }
         }
-        circulation.take_held()
+        cx.now.since(Instant::ZERO).as_secs()
     }
 
     #[test]
-    fn idle_token_rests_unless_a_message_is_missing() {
-        assert!(rests(0));
-        assert!(!rests(1));
+    fn a_late_message_is_awaited_as_long_as_a_silent_node_and_patiently_no_shorter_than_by_corosync()
+     {
+        let keys = TimingKeys {
+            failure_detection: FailureDetection::Patient,
+            ..TimingKeys::default()
+        };
+        let (fast, patient) = (Timing::new(2), Timing::resolve(&keys, 2).unwrap());
+        let corosync = fast.clone().as_corosync();
+        assert_eq!(gives_up_after(corosync.clone(), 1, true), 2);
+        assert_eq!(gives_up_after(fast.clone(), 1, true), 6);
+        assert_eq!(gives_up_after(patient.clone(), 1, true), 6);
+        assert_eq!(gives_up_after(fast, 100, false), 6);
+        assert!(gives_up_after(patient, 100, false) >= gives_up_after(corosync, 561, false));
     }
 }

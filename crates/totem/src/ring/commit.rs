@@ -20,9 +20,23 @@ use crate::{Instant, NodeId};
 pub(super) struct Hop {
     pub(super) target: NodeId,
     pub(super) sent: Bytes,
+    /// When it was first sent.
+    pub(super) since: Instant,
 }
 
 impl Hop {
+    pub(super) fn to(target: NodeId) -> Self {
+        Self {
+            target,
+            ..Self::default()
+        }
+    }
+
+    /// Sends the last token again.
+    pub(super) fn retransmit(&self, cx: &mut Context) {
+        self.transmit(cx, cx.retransmit_again(cx.now.since(self.since)));
+    }
+
     /// Sends the last token, and schedules a retransmission after `wait`.
     pub(super) fn transmit(&self, cx: &mut Context, wait: Duration) {
         cx.unicast(self.target, self.sent.clone());
@@ -33,7 +47,7 @@ impl Hop {
         cx.stats.memb_commit_token_tx += 1;
         token.header.node = cx.me;
         token.token_seq = token.token_seq.wrapping_add(1);
-        self.sent = token.encode();
+        (self.sent, self.since) = (token.encode(), cx.now);
         self.transmit(cx, cx.timing.retransmit());
     }
 }
@@ -47,11 +61,14 @@ pub(super) struct Commit {
 }
 
 impl Commit {
-    /// Fills in our entry and forwards the token; `None` if it is not our turn.
+    /// Fills in our entry and forwards the token; `None` if it is not our turn, or its ring sequence isn't stored yet.
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit) -> Option<Phase> {
         let members: Vec<_> = token.members.iter().map(|&(node, _)| node).collect();
         if members.get(token.memb_index) != Some(&cx.me) {
             cx.drop_implausible("commit token out of turn");
+            return None;
+        }
+        if !cx.reserve(token.ring_id.seq) {
             return None;
         }
         fill_entry(cx, &mut token);
@@ -68,12 +85,10 @@ impl Commit {
         }
         cx.ring_id = token.ring_id;
         cx.ring_seq_high = cx.ring_seq_high.max(token.ring_id.seq);
-        cx.output(Output::Store(token.ring_id.seq));
-        let target = members[token.memb_index % members.len()];
-        let mut hop = Hop {
-            target,
-            sent: Bytes::new(),
-        };
+        if cx.reservation.is_none() {
+            cx.output(Output::Store(token.ring_id.seq));
+        }
+        let mut hop = Hop::to(members[token.memb_index % members.len()]);
         hop.send_commit(cx, &mut token);
         cx.start(Timer::TokenLoss, cx.loss());
         Some(Phase::Commit(Self {
@@ -93,10 +108,7 @@ impl Commit {
             cx.drop_implausible("commit token entry from before a restart of this node");
             return None;
         }
-        let hop = Hop {
-            target: self.hop.target,
-            sent: Bytes::new(),
-        };
+        let hop = Hop::to(self.hop.target);
         Some(Phase::Recovery(Recovery::enter(cx, token, hop)))
     }
 
@@ -105,7 +117,7 @@ impl Commit {
     /// senders and waits for the token timeout, as does a node without `detect_suspect_timeout`.
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let gathers_again = concerns(cx, &self.members, join);
-        let refuses = cx.timing.suspect_timeout().is_some()
+        let refuses = cx.configured.suspect_timeout().is_some()
             && self.members.contains(&join.system_from)
             && (!cx.lists.cover(&join.proc_list, &[]) || self.is_accused(cx, join));
         let news = (gathers_again || refuses) && gather::learn(cx, join);
@@ -117,11 +129,12 @@ impl Commit {
     /// agreement.
     fn is_accused(&self, cx: &Context, join: &Join) -> bool {
         let is_third = |node: &NodeId| *node != cx.me && self.members.contains(node);
-        cx.now >= self.began + cx.timing.join * 3 && join.failed_list.iter().any(is_third)
+        let early = (cx.timing.join * 3).max(cx.pace.delay(cx.now) * 2);
+        cx.now >= self.began + early && join.failed_list.iter().any(is_third)
     }
 
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
-        self.hop.transmit(cx, cx.timing.retransmit());
+        self.hop.retransmit(cx);
     }
 
     pub(super) fn members(&self) -> &[NodeId] {

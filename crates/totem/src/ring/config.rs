@@ -11,6 +11,7 @@ pub struct RingConfig {
     pub(super) me: NodeId,
     pub(super) nodes: Vec<NodeId>,
     pub(super) timing: Timing,
+    pub(super) reserves: bool,
 }
 
 impl RingConfig {
@@ -18,7 +19,19 @@ impl RingConfig {
     #[must_use]
     pub fn new(me: NodeId, nodes: Vec<NodeId>) -> Self {
         let timing = Timing::new(nodes.len());
-        Self { me, nodes, timing }
+        Self {
+            me,
+            nodes,
+            timing,
+            reserves: false,
+        }
+    }
+
+    /// Sets whether ring sequences are stored ahead, by [`Output::Reserve`](super::Output::Reserve). Default: no.
+    #[must_use]
+    pub fn with_reservation(mut self, reserves: bool) -> Self {
+        self.reserves = reserves;
+        self
     }
 
     /// Sets the timers and constants. Default: [`Timing::new`] for this number of nodes.

@@ -8,9 +8,11 @@ use bytes::Bytes;
 
 use super::event::Event;
 use super::lists::{self, Lists};
+use super::mode::{Cause, Mode, Stance, Stances};
 use super::outsiders::Outsiders;
 use super::pace::Pace;
 use super::pings::Pings;
+use super::reservation::Reservation;
 use super::seq::Seq;
 use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
 use super::suspicion::Suspicions;
@@ -38,6 +40,7 @@ pub(super) struct Installed {
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Context {
     pub(super) me: NodeId,
     /// The nodelist, ascending.
@@ -45,7 +48,17 @@ pub(super) struct Context {
     /// Nodes removed from the nodelist. They are ignored, but other nodes may still list them, and their messages on a shared ring
     /// are valid.
     former: Vec<NodeId>,
+    /// The timers as configured, and as they apply in the present mode.
+    pub(super) configured: Timing,
     pub(super) timing: Timing,
+    pub(super) mode: Mode,
+    pub(super) stances: Stances,
+    /// What runs on this node that needs patience.
+    pub(super) need: Option<Cause>,
+    /// Attempts to form a ring that have failed since the last one was installed.
+    pub(super) failed_attempts: u32,
+    /// `None` if each ring sequence is stored when it is needed.
+    pub(super) reservation: Option<Reservation>,
     pub(super) now: Instant,
     /// The installed ring, or a later one that is or was being formed.
     pub(super) ring_id: RingId,
@@ -83,11 +96,17 @@ pub(super) struct Context {
     pub(super) installation_pending: bool,
     /// The last token visits, on any ring.
     pub(super) visits: Option<Visits>,
+    /// A time, and the last message of the installed ring delivered by then; see [`Visits::spread`].
+    spreading: Option<(Instant, Seq)>,
     /// Number of messages multicast since startup.
     sent: i32,
     /// Last expiry of the pause timer, and whether it was too late.
     running: Instant,
     paused: bool,
+    /// True if JOINs were discarded after a pause since a token last came from another node.
+    has_drained: bool,
+    /// When this node's last pause or outage ended.
+    pub(super) returned: Option<Instant>,
     /// When late decisions about other nodes were postponed, until the next decisions.
     #[cfg_attr(feature = "snapshot", serde(default))]
     postponed: Option<Instant>,
@@ -100,6 +119,7 @@ impl Context {
             me,
             mut nodes,
             timing,
+            reserves,
         } = config;
         nodes.sort_unstable();
         // One higher than stored, so that the first ring id after a restart is new.
@@ -114,7 +134,13 @@ impl Context {
             me,
             nodes,
             former: Vec::new(),
+            configured: timing.clone(),
             timing,
+            mode: Mode::Fast,
+            stances: Stances::default(),
+            need: None,
+            failed_attempts: 0,
+            reservation: None,
             now,
             ring_id,
             ring_seq_high: ring_id.seq,
@@ -137,12 +163,23 @@ impl Context {
             loopback: VecDeque::new(),
             installation_pending: false,
             visits: None,
+            spreading: None,
             sent: 0,
             running: now,
             paused: false,
+            has_drained: false,
+            returned: None,
             postponed: None,
             random: seed,
         };
+        if reserves {
+            cx.reserve_anew();
+        }
+        cx.review_mode();
+        if cx.mode == Mode::Fast {
+            // Any other mode was reported as a change.
+            cx.report_mode();
+        }
         cx.timers.set(Timer::Pause, now + cx.pause_period());
         cx
     }
@@ -150,6 +187,7 @@ impl Context {
     /// Records an accepted token of the ring that is installed or being formed.
     pub(super) fn note_visit(&mut self) {
         self.suspicions.forget();
+        self.has_drained &= self.lists.proc().len() == 1;
         let Self { lists, claims, .. } = self;
         claims.drop_members(|node| lists.is_candidate(node));
         let same = self.visits.filter(|last| last.ring_id == self.ring_id);
@@ -157,7 +195,21 @@ impl Context {
             ring_id: self.ring_id,
             accepted: self.now,
             previous: same.map(|last| last.accepted),
+            spread: same.and_then(|last| last.spread),
         });
+        if same.is_none() {
+            self.spreading = None;
+        }
+    }
+
+    /// Records that all members of the installed ring have the messages up to `safe`.
+    pub(super) fn note_spread(&mut self, safe: Seq) {
+        let spread = self.spreading.take_if(|(_, last)| !last.follows(safe));
+        if let (Some(visits), Some((at, _))) = (&mut self.visits, spread) {
+            visits.spread = Some(at);
+        }
+        self.spreading
+            .get_or_insert((self.now, self.installed.delivered));
     }
 
     pub(super) fn output(&mut self, output: Output) {
@@ -170,11 +222,6 @@ impl Context {
 
     pub(super) fn start(&mut self, timer: Timer, after: Duration) {
         self.timers.set(timer, self.now + after);
-    }
-
-    /// Returns the time without a token after which it is declared lost.
-    pub(super) fn loss(&self) -> Duration {
-        self.timing.loss(self.pace.longest())
     }
 
     /// Records that the token was declared lost.
@@ -200,6 +247,7 @@ impl Context {
         let late = late.saturating_sub(self.pause_period());
         if late <= self.timing.token {
             self.pace.note(self.now, late);
+            self.pace.note_lateness(self.now, late);
         }
         self.running = self.now;
     }
@@ -214,6 +262,9 @@ impl Context {
     /// Records a JOIN.
     pub(super) fn note_join(&mut self, join: &Join) {
         let node = join.system_from;
+        if node != self.me {
+            self.note_stance(node, Stance::decode(join.header.encapsulated));
+        }
         self.suspicions.hear(node, self.now, &self.timing);
         if join.is_leave() {
             self.outsiders.leave(node);
@@ -247,7 +298,11 @@ impl Context {
             let seq = 1 + self.next_random() % LEAP_MAX;
             self.ring_id = RingId::new(self.me, seq);
             self.ring_seq_high = seq;
-            self.output(Output::Store(seq));
+            if self.reservation.is_some() {
+                self.reserve_anew();
+            } else {
+                self.output(Output::Store(seq));
+            }
             self.event(Event::Renumbered(seq));
         }
     }
@@ -268,7 +323,12 @@ impl Context {
         self.former.retain(|node| !nodes.contains(node));
         self.former.sort_unstable();
         self.former.dedup();
-        self.timing = timing.clone();
+        self.configured = timing.clone();
+        let before = (self.mode, self.timing.pause_survived());
+        self.review_mode();
+        if before.0 == self.mode && before.1 != self.timing.pause_survived() {
+            self.report_mode();
+        }
         self.outsiders.forget();
         // With a shorter period, the time since the last expiry might look like a pause.
         self.running = self.now;
@@ -321,7 +381,11 @@ impl Context {
     pub(super) fn send_join(&mut self, header_node: NodeId, proc: &[NodeId], failed: &[NodeId]) {
         self.stats.memb_join_tx += 1;
         let join = Join {
-            header: Header::new(header_node),
+            header: Header {
+                // corosync sends 0 here, and ignores what it receives.
+                encapsulated: self.stance().encode(),
+                ..Header::new(header_node)
+            },
             system_from: self.me,
             ring_seq: self.ring_id.seq,
             proc_list: proc.to_vec(),
@@ -331,6 +395,9 @@ impl Context {
     }
 
     pub(super) fn send_current_join(&mut self) {
+        if self.is_disk_stuck(self.timing.consensus) {
+            return;
+        }
         let (proc, failed) = (self.lists.proc().to_vec(), self.lists.failed().to_vec());
         self.send_join(self.me, &proc, &failed);
     }
@@ -441,6 +508,14 @@ impl Context {
         }
     }
 
+    /// Records how late the timers that are due at `now` are handled.
+    pub(super) fn note_lateness(&mut self, now: Instant) {
+        if let Some(due) = self.timers.next() {
+            let lateness = now.since(due).min(self.timing.token);
+            self.pace.note_lateness(now, lateness);
+        }
+    }
+
     /// After a late wakeup, answers of other nodes are still in the sockets: postpones declaring nodes failed until they are read. Does so
     /// only once, so that a process that is always late decides, too.
     pub(super) fn postpone_late_decisions(&mut self) {
@@ -463,19 +538,22 @@ impl Context {
 
     pub(super) fn on_pause_timer(&mut self) {
         self.paused = self.now.since(self.running) > self.pause_limit();
+        if self.paused {
+            self.returned = Some(self.now);
+        }
         self.note_pause();
         self.start(Timer::Pause, self.pause_period());
     }
 
     /// Returns true if this process was paused for more than half the token loss timeout and has not caught up since. Resets the
-    /// flag.
+    /// flag. Does so only once until the next token, so that a process that is always late forms one, too.
     pub(super) fn was_paused(&mut self) -> bool {
         let paused = self.paused || self.now.since(self.running) > self.pause_limit();
         if paused {
             self.paused = false;
             self.note_pause();
         }
-        paused
+        paused && !core::mem::replace(&mut self.has_drained, true)
     }
 
     /// Returns the next random number, by xorshift64* from the initial seed.

@@ -1,4 +1,5 @@
-//! Early failure detection, which starts the membership protocol before the token timeout. It never excludes a node by itself.
+//! Early failure detection, which starts the membership protocol of a fast ring before the token timeout. It never excludes a node by
+//! itself.
 
 use core::time::Duration;
 
@@ -16,7 +17,7 @@ pub enum LinkHint {
     ProcessUp(NodeId),
     /// The local address or carrier is gone, so no other node can be heard.
     LinkDown,
-    /// This node is reached through another member, so unanswered pings say nothing about its host.
+    /// This node is reached through another member, which counts as the answer to a ping.
     Relayed(NodeId),
     /// As [`LinkHint::PortUnreachable`], and this node's process has since been asked in vain for [`LinkHint::CHECK_TIME`].
     ProcessGone(NodeId),
@@ -29,7 +30,8 @@ impl LinkHint {
     pub const CHECK_TIME: Duration = Duration::from_millis(25);
 }
 
-/// Early detection settings: when to suspect nodes and how long to wait for them. corosync has no equivalent.
+/// Early detection settings: when a fast ring suspects nodes, and the shortest waits for them. Waits grow on a slow or large ring, and
+/// double after each failed attempt. A patient ring only uses `pulse`. corosync has no equivalent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Detection {

@@ -3,6 +3,7 @@
 use core::fmt;
 use core::time::Duration;
 
+use super::mode::Mode;
 use crate::wire::Malformed;
 use crate::{NodeId, RingId};
 
@@ -172,6 +173,8 @@ pub enum Event {
     Paused,
     /// The ring sequence was above [`RING_SEQ_MAX`](super::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),
+    /// Silence is judged in this mode from now on, in which a host may stand still for this long.
+    Mode(Mode, Duration),
 }
 
 impl fmt::Display for Event {
@@ -207,6 +210,13 @@ impl fmt::Display for Event {
             ),
             Self::Paused => {
                 f.write_str("this process was paused for more than half a token timeout")
+            }
+            Self::Mode(mode, pause) => {
+                let pause = pause.as_secs_f32();
+                write!(
+                    f,
+                    "failure detection is {mode}; a host may pause for {pause:.1} s"
+                )
             }
             Self::Renumbered(seq) => write!(
                 f,

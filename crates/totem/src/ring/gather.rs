@@ -8,6 +8,7 @@ use super::Phase;
 use super::commit::Commit;
 use super::context::Context;
 use super::event::{Event, GatherReason};
+use super::mode::Stance;
 use super::sequence::LEAP_MAX;
 use super::timers::Timer;
 use crate::wire::{self, CommitEntry, Header, Join};
@@ -15,6 +16,10 @@ use crate::{Instant, NodeId, RingId};
 
 /// Maximum number of consecutive reinstatements before the consensus timeout has to decide.
 const REINSTATEMENTS_MAX: u32 = 16;
+
+/// A node that misses most candidates waits this many times as long for them: the fault is more likely its own. Source: Dadgar,
+/// Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection".
+const DOUBT_FACTOR: u32 = 8;
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -38,6 +43,7 @@ impl Gather {
         cx.event(Event::Gather(reason));
         cx.renumber();
         cx.lists.add_proc(cx.me);
+        cx.review_mode();
         for timer in [
             Timer::TokenLoss,
             Timer::TokenRetransmit,
@@ -50,7 +56,7 @@ impl Gather {
         cx.send_join_spread();
         cx.start(Timer::Join, cx.timing.join);
         cx.start(Timer::Consensus, cx.timing.consensus);
-        if let Some(reinstate_after) = cx.timing.reinstate_after() {
+        if let Some(reinstate_after) = cx.reinstate_after() {
             cx.start(Timer::Reinstate, reinstate_after);
         }
         let gather = Self {
@@ -69,6 +75,7 @@ impl Gather {
             self.heard.remove(&join.system_from);
             self.failed_by.remove(&join.system_from);
         } else {
+            self.note_first_answer(cx, join.system_from);
             self.heard.insert(join.system_from);
             self.failed_by
                 .insert(join.system_from, join.failed_list.clone());
@@ -91,6 +98,27 @@ impl Gather {
         news.then(|| self.enter_again(cx, join))
     }
 
+    /// If this node has long heard nobody, it was the one that was away.
+    fn note_first_answer(&self, cx: &mut Context, from: NodeId) {
+        let is_first = from != cx.me && !self.has_heard_others(cx);
+        let usual = cx.timing.join.max(cx.pace.delay(cx.now)) * 4;
+        if is_first && cx.now > self.began + usual {
+            cx.returned = Some(cx.now);
+        }
+    }
+
+    fn has_heard_others(&self, cx: &Context) -> bool {
+        self.heard.iter().any(|node| *node != cx.me)
+    }
+
+    /// After an outage of this node its links come back one by one, those to libknet only after about `consensus`. Returns until when
+    /// it waits for them: declaring a member failed would make those that hear this node exclude that member, too.
+    fn awaits_links(&self, cx: &Context) -> Option<Instant> {
+        let until = cx.returned? + cx.timing.consensus * 2;
+        let is_ours = cx.stance() != Stance::COROSYNC;
+        (is_ours && self.has_heard_others(cx) && cx.now < until).then_some(until)
+    }
+
     /// Begins again after a JOIN has changed our lists. If it only excludes silent nodes, its sender has already agreed to the new
     /// lists. corosync waits until the sender repeats its JOIN.
     fn enter_again(&self, cx: &mut Context, join: &Join) -> Phase {
@@ -108,7 +136,7 @@ impl Gather {
 
     /// If a peer has declared a node failed and we haven't heard from it either, don't wait for it until the consensus timeout.
     fn confirm_failed(&self, cx: &mut Context, join: &Join) -> bool {
-        let reinstate_after = cx.timing.reinstate_after();
+        let reinstate_after = cx.reinstate_after().filter(|_| !cx.mode.is_patient());
         if reinstate_after.is_none_or(|reinstate_after| cx.now < self.began + reinstate_after) {
             return false;
         }
@@ -125,7 +153,7 @@ impl Gather {
     /// different times. Each node reinstates those it hears, and ignores failed lists until the other nodes have had time to do the
     /// same. If nodes really do not hear each other, the consensus timeout decides.
     pub(super) fn on_reinstate(&self, cx: &mut Context) -> Option<Phase> {
-        let reinstate_after = cx.timing.reinstate_after()?;
+        let reinstate_after = cx.reinstate_after()?;
         // corosync never reinstates nodes: once it has repeated its failed list, another reinstatement changes nothing.
         let is_useless = cx.reinstatements == REINSTATEMENTS_MAX
             || cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
@@ -137,7 +165,8 @@ impl Gather {
         if back.is_empty() {
             cx.start(Timer::Reinstate, reinstate_after);
             let others_had_time = cx.now >= self.began + reinstate_after * 2;
-            let outvoted = self.outvoted(cx).filter(|_| others_had_time)?;
+            let may_decide = others_had_time && !cx.mode.is_patient();
+            let outvoted = self.outvoted(cx).filter(|_| may_decide)?;
             cx.fail(outvoted);
             return Some(Phase::Gather(Self::enter(cx, GatherReason::Join)));
         }
@@ -190,6 +219,10 @@ impl Gather {
         if self.agreed(cx) {
             self.consensus = BTreeSet::from([cx.me]);
             cx.start(Timer::TokenLoss, cx.timing.token);
+            return None;
+        }
+        if let Some(until) = self.awaits_links(cx) {
+            cx.timers.set(Timer::Consensus, until);
             return None;
         }
         Some(self.fail_missing(cx))
@@ -245,7 +278,7 @@ impl Gather {
 
     /// Returns when silent outsiders may be declared failed. Other nodes may be waiting for this node, but not for them.
     fn outsiders_due(&self, cx: &Context) -> Option<Instant> {
-        let suspect_timeout = cx.timing.suspect_timeout()?;
+        let suspect_timeout = cx.suspect_timeout()?;
         let is_any = self.silent_outsiders(cx).next().is_some();
         is_any.then(|| self.began + suspect_timeout)
     }
@@ -253,7 +286,7 @@ impl Gather {
     /// Returns when the last missing node may be declared failed, or `None` if no node is missing or one of them is not
     /// suspected.
     fn suspects_due(&self, cx: &Context) -> Option<Instant> {
-        let suspect_timeout = cx.timing.suspect_timeout()?;
+        let suspect_timeout = cx.suspect_timeout()?;
         let alone = self.consensus.len() == 1;
         // The nodes that answered show how long an answer takes.
         let silence = if alone {
@@ -271,7 +304,20 @@ impl Gather {
         };
         // Usually one of the first nodes is not suspected, and the others need not be checked.
         let first = due(missing.next()?)?;
-        missing.try_fold(first, |last, node| Some(last.max(due(node)?)))
+        let last = missing.try_fold(first, |last, node| Some(last.max(due(node)?)))?;
+        let doubt = self.doubts_itself(cx);
+        Some(last.max(self.began + suspect_timeout * if doubt { DOUBT_FACTOR } else { 0 }))
+    }
+
+    /// Returns true if most members are missing without a refusal, although this node isn't cut off.
+    fn doubts_itself(&self, cx: &Context) -> bool {
+        let members = &cx.installed.members;
+        let is_missing = |node: &&NodeId| {
+            let is_awaited = cx.lists.is_candidate(**node) && !self.consensus.contains(node);
+            is_awaited && !cx.suspicions.is_refused(**node)
+        };
+        let is_connected = self.consensus.len() > 1 || cx.pings.has_answer();
+        is_connected && members.iter().filter(is_missing).count() * 2 > members.len()
     }
 
     fn agreed(&self, cx: &Context) -> bool {
@@ -280,8 +326,8 @@ impl Gather {
             .all(|node| self.consensus.contains(&node))
     }
 
-    fn commit_if_agreed(&self, cx: &mut Context) -> Option<Phase> {
-        if !self.agreed(cx) {
+    pub(super) fn commit_if_agreed(&self, cx: &mut Context) -> Option<Phase> {
+        if !self.agreed(cx) || !cx.reserve(cx.ring_seq_high + 4) {
             return None;
         }
         if cx.failed_to_receive {
@@ -399,7 +445,10 @@ mod tests {
             while self.now < until {
                 for (from, failed) in says {
                     let join = Join {
-                        header: Header::new(NodeId(*from)),
+                        header: Header {
+                            encapsulated: self.ring.cx.stance().encode(),
+                            ..Header::new(NodeId(*from))
+                        },
                         system_from: NodeId(*from),
                         ring_seq: 1,
                         proc_list: self.all.clone(),
@@ -420,6 +469,26 @@ mod tests {
             }
             None
         }
+    }
+
+    #[test]
+    fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
+        let mut node = Node::new();
+        assert_eq!(node.hears(50, &[(2, ids([]))]), None);
+        node.ring.gather(GatherReason::TokenLost);
+        assert_eq!(node.hears(4000, &[]), None);
+        assert_eq!(node.hears(2000, &[(2, ids([]))]), None);
+        assert_eq!(node.ring.cx.lists.failed(), []);
+    }
+
+    #[test]
+    fn a_process_that_is_always_late_forms_a_ring() {
+        let mut node = Node::among(2);
+        let has_proposed = (0..4).any(|_| {
+            node.now = node.now + Duration::from_secs(2);
+            node.hears(1, &[(2, ids([]))]) == Some(ids([1, 2]))
+        });
+        assert!(has_proposed);
     }
 
     #[test]

@@ -19,27 +19,31 @@ mod config;
 mod context;
 mod detection;
 mod event;
+mod evidence;
 mod flow;
 mod gather;
-mod gone;
+mod hints;
+mod judgement;
 pub mod keys;
 mod lists;
+mod mode;
 mod operational;
 mod outsiders;
 mod overdue;
 mod pace;
 mod pings;
 mod recovery;
+mod reservation;
 pub mod seq;
 mod sequence;
 mod stats;
+mod storage;
 mod suspicion;
 mod timers;
 pub mod timing;
 mod window;
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use bytes::Bytes;
 
@@ -50,9 +54,13 @@ pub use config::RingConfig;
 use context::Context;
 pub use detection::LinkHint;
 pub use event::{Event, GatherReason, PhaseName};
+pub use evidence::{Conditions, Visits};
 use gather::Gather;
+pub(crate) use mode::Stance;
+pub use mode::{Cause, FailureDetection, Mode};
 use operational::Operational;
 use recovery::Recovery;
+use sequence::LEAP_MAX;
 pub use sequence::RING_SEQ_MAX;
 pub(crate) use sequence::usable;
 pub use stats::{Average, Stats};
@@ -85,25 +93,13 @@ pub struct Configuration {
     pub left: Vec<NodeId>,
 }
 
-/// The token's last two visits to this node on one ring.
-///
-/// Between two visits the token passed through every member, so all of them were still participating at `previous`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub struct Visits {
-    /// The ring, installed or in recovery.
-    pub ring_id: RingId,
-    /// When the last token was accepted.
-    pub accepted: Instant,
-    /// When the token before that was accepted; `None` at the first visit.
-    pub previous: Option<Instant>,
-}
-
 /// An action requested by the ring, to be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Persist this ring sequence before carrying out any later output.
     Store(u64),
+    /// Persist this ring sequence while later outputs are carried out, then call [`Ring::handle_reserved`].
+    Reserve(u64),
     /// Send a datagram.
     Transmit {
         /// The destination.
@@ -191,6 +187,7 @@ impl Ring {
 
     /// Handles all timers due at `now`. Early or repeated calls do nothing.
     pub fn handle_timeout(&mut self, now: Instant, source: &mut dyn Source) {
+        self.cx.note_lateness(now);
         self.cx.on_wakeup(now);
         self.cx.postpone_late_decisions();
         while let Some(timer) = self.cx.timers.expire(now) {
@@ -199,24 +196,19 @@ impl Ring {
         self.process_loopback(source);
     }
 
-    /// Processes a hint about the path to other nodes. It may start a gather phase and shortens the wait for suspected nodes, but
-    /// excludes none.
-    pub fn handle_link_hint(&mut self, now: Instant, hint: LinkHint, source: &mut dyn Source) {
+    /// Handles the completion of an [`Output::Reserve`].
+    pub fn handle_reserved(&mut self, now: Instant, seq: u64, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
-        let detection = &self.cx.timing.detection;
-        match hint {
-            LinkHint::PortUnreachable(node) if detection.refused => {
-                self.on_refused(node, Duration::ZERO);
-            }
-            LinkHint::ProcessGone(node) if detection.refused => {
-                self.on_refused(node, LinkHint::CHECK_TIME);
-            }
-            LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
-            LinkHint::Restarted(node) => self.on_restarted(node),
-            LinkHint::HostUp(node) => self.cx.pings.answer(node, now),
-            LinkHint::ProcessUp(node) => self.cx.outsiders.on_message(node, now),
-            LinkHint::Relayed(node) => self.cx.pings.forget(node),
-            LinkHint::PortUnreachable(_) | LinkHint::ProcessGone(_) | LinkHint::LinkDown => {}
+        let caller = self.cx.on_reserved(seq);
+        if let Phase::Gather(phase) = &self.phase {
+            let next = phase.commit_if_agreed(&mut self.cx);
+            self.enter(next);
+        } else if let Some(caller) = caller.filter(|&node| !self.cx.lists.is_proc(node)) {
+            self.on_foreign(
+                (caller, 0),
+                GatherReason::Merge,
+                GatherReason::MergeDuringGather,
+            );
         }
         self.process_loopback(source);
     }
@@ -234,7 +226,7 @@ impl Ring {
         }
         let lost = self.cx.timers.at(Timer::TokenLoss);
         if let (Some(lost), Some(suspect_timeout), false) =
-            (lost, timing.suspect_timeout(), gone.is_empty())
+            (lost, self.cx.suspect_timeout(), gone.is_empty())
         {
             self.cx
                 .timers
@@ -301,6 +293,24 @@ impl Ring {
         self.cx.visits
     }
 
+    /// Returns what decides how long this ring may be without its token.
+    #[must_use]
+    pub fn conditions(&self) -> Conditions {
+        let cx = &self.cx;
+        let mut members = cx.installed.members.iter();
+        Conditions {
+            is_patient: cx.mode.is_patient(),
+            has_corosync: members.any(|&node| cx.stances.is_corosync(node)),
+            delay: cx.pace.usual_delay(cx.now),
+        }
+    }
+
+    /// Returns true if this node has declared a node failed since it installed its ring.
+    #[must_use]
+    pub fn has_given_up(&self, node: NodeId) -> bool {
+        self.cx.lists.is_failed(node)
+    }
+
     /// Returns when a node outside this ring was last heard: it is alive, but isn't a member.
     #[must_use]
     pub fn last_heard(&self, node: NodeId) -> Option<Instant> {
@@ -327,10 +337,14 @@ impl Ring {
         ring.circulation.is_settled(&self.cx)
     }
 
-    /// Returns the current timers and constants.
+    /// Returns the timers and constants that apply in the present mode.
     #[must_use]
     pub fn timing(&self) -> &Timing {
         &self.cx.timing
+    }
+
+    pub(crate) fn reserves(&self) -> bool {
+        self.cx.reservation.is_some()
     }
 
     /// Returns the counters since startup.
@@ -442,53 +456,6 @@ impl Ring {
         }
     }
 
-    /// Pings the other members' hosts, and suspects those that are silent while another one answers.
-    fn on_ping_timer(&mut self) {
-        let (me, now) = (self.cx.me, self.cx.now);
-        let mut others = self.ring_members();
-        others.retain(|&node| node != me);
-        let mut silent = self.cx.ping_again(&others);
-        silent.retain(|&node| self.cx.suspicions.accepts_refusal(node, now));
-        let Some(&first) = silent.first() else {
-            return;
-        };
-        for node in silent {
-            self.cx.suspicions.add(node, now, Reason::Unreachable);
-        }
-        if let Phase::Gather(_) = self.phase {
-            self.await_suspects();
-        } else {
-            self.cx.lose_token();
-            self.gather(GatherReason::Unreachable(first));
-        }
-    }
-
-    fn on_unplugged(&mut self) {
-        if matches!(self.phase, Phase::Gather(_)) {
-            self.suspect_all();
-            self.await_suspects();
-        } else if self.ring_members().len() > 1 {
-            self.suspect_all();
-            self.gather(GatherReason::Unplugged);
-        }
-    }
-
-    fn await_suspects(&mut self) {
-        if let Phase::Gather(phase) = &self.phase {
-            phase.await_suspects(&mut self.cx);
-        }
-    }
-
-    /// Suspects all other members, because none has been heard for a while.
-    fn suspect_all(&mut self) {
-        let (me, now) = (self.cx.me, self.cx.now);
-        for node in self.ring_members() {
-            if node != me {
-                self.cx.suspicions.add(node, now, Reason::Silent);
-            }
-        }
-    }
-
     fn gather(&mut self, reason: GatherReason) {
         self.phase = Phase::Gather(Gather::enter(&mut self.cx, reason));
     }
@@ -512,7 +479,7 @@ impl Ring {
             Phase::Gather(_) if mcast.ring_id == self.cx.ring_id => {}
             _ if !self.cx.is_listed(from) => self.cx.drop_unlisted(from),
             _ => self.on_foreign(
-                from,
+                (from, mcast.ring_id.seq),
                 GatherReason::Foreign,
                 GatherReason::ForeignDuringGather,
             ),
@@ -525,7 +492,7 @@ impl Ring {
         }
         if merge.ring_id != self.cx.ring_id {
             self.on_foreign(
-                merge.system_from,
+                (merge.system_from, merge.ring_id.seq),
                 GatherReason::Merge,
                 GatherReason::MergeDuringGather,
             );
@@ -538,10 +505,29 @@ impl Ring {
             && self.cx.outsiders.is_ignored(node, self.cx.now)
     }
 
-    /// Handles a frame from another ring by proposing to merge.
-    fn on_foreign(&mut self, from: NodeId, operational: GatherReason, gathering: GatherReason) {
+    /// Returns true if a ring with an outsider that has this sequence would wait for this node's disk. The present ring goes on
+    /// meanwhile. A sequence that isn't plausible yet is left to the outsider's JOINs.
+    fn waits_for_disk(&mut self, node: NodeId, seq: u64) -> bool {
+        let is_outsider =
+            matches!(self.phase, Phase::Operational(_)) && !self.cx.lists.is_proc(node);
+        let is_plausible = seq
+            <= self
+                .cx
+                .ring_seq_high
+                .saturating_add(LEAP_MAX)
+                .min(RING_SEQ_MAX);
+        is_outsider && is_plausible && !self.cx.has_room_for(node, seq)
+    }
+
+    /// Handles a frame from a node on a ring with another sequence by proposing to merge.
+    fn on_foreign(
+        &mut self,
+        (from, seq): (NodeId, u64),
+        operational: GatherReason,
+        gathering: GatherReason,
+    ) {
         self.cx.outsiders.on_message(from, self.cx.now);
-        if self.must_wait(from) {
+        if self.must_wait(from) || self.waits_for_disk(from, seq) {
             return;
         }
         self.cx.outsiders.on_join(from, self.cx.now);
@@ -562,6 +548,7 @@ impl Ring {
         if cancel.ring_id != self.cx.ring_id {
             return;
         }
+        self.cx.pings.on_call(cancel.header.node);
         match &mut self.phase {
             Phase::Operational(phase) => phase.circulation.on_hold_cancel(&mut self.cx),
             Phase::Recovery(phase) => phase.circulation.on_hold_cancel(&mut self.cx),
@@ -582,7 +569,7 @@ impl Ring {
         if !self.cx.is_plausible(join) {
             return self.cx.drop_implausible("ring sequence of a join");
         }
-        if self.cx.was_paused() {
+        if from != self.cx.me && self.cx.was_paused() {
             // Datagrams pending in the sockets are as old as this JOIN; the sender will repeat it.
             self.cx.output(Output::Drain);
             self.cx.event(Event::Paused);
@@ -592,9 +579,10 @@ impl Ring {
         if !join.is_leave() {
             self.cx.outsiders.on_message(from, self.cx.now);
         }
-        if self.must_wait(from) {
+        if self.must_wait(from) || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }
+        self.cx.reserve(self.cx.ring_seq_high + 4);
         let overdue = !matches!(self.phase, Phase::Gather(_)) && self.cx.is_token_overdue();
         self.cx.note_join(join);
         let next = match &mut self.phase {
@@ -661,6 +649,9 @@ impl Ring {
         if !matches!(self.phase, Phase::Gather(_)) {
             self.suspect_all();
             self.cx.lose_token();
+        }
+        if !matches!(self.phase, Phase::Operational(_)) {
+            self.cx.failed_attempts = self.cx.failed_attempts.saturating_add(1);
         }
         let stats = &mut self.cx.stats;
         match &mut self.phase {

@@ -49,22 +49,24 @@ impl Operational {
         cx.output(Output::Regular(Configuration {
             ring_id,
             members: members.clone(),
-            joined,
+            joined: joined.clone(),
             left: Vec::new(),
         }));
         cx.installation_pending = true;
         cx.event(Event::Operational(ring_id));
 
         let failed = cx.lists.failed();
+        let (listed, timing) = (cx.nodes.len(), &cx.configured);
         let rejected = cx
             .outsiders
-            .on_ring(cx.now, &members, failed, cx.nodes.len(), &cx.timing);
+            .on_ring(cx.now, &members, failed, listed, timing);
         for node in rejected {
             cx.event(Event::Apart(node));
         }
         cx.lists.reset(&members);
         cx.ignore_failures_until = cx.now + cx.timing.join;
-        cx.reinstatements = 0;
+        (cx.reinstatements, cx.failed_attempts) = (0, 0);
+        cx.stances.on_ring(&members);
         let window = core::mem::take(&mut recovery.window);
         cx.installed = Installed {
             ring_id,
@@ -72,7 +74,8 @@ impl Operational {
             window,
             delivered: Seq(0),
         };
-        cx.ping_new_ring();
+        cx.review_mode();
+        cx.ping_new_ring(&joined);
         Self {
             circulation: core::mem::take(&mut recovery.circulation),
         }
@@ -107,11 +110,9 @@ impl Operational {
     ) -> Option<Result<u32, FailedToReceive>> {
         let aru_before = self.circulation.accept(cx, token, window)?;
         // Two consecutive tokens showed that all members have these messages, so they can no longer be requested.
-        window.free(
-            Seq(token.aru)
-                .earlier(aru_before)
-                .earlier(cx.installed.delivered),
-        );
+        let safe = Seq(token.aru).earlier(aru_before);
+        window.free(safe.earlier(cx.installed.delivered));
+        cx.note_spread(safe);
         let behind = self.circulation.exchange(cx, token, window, source, NORMAL);
         let lowered = self.circulation.lower_aru(cx, token, window, aru_before);
         Some(lowered.map(|()| behind))

@@ -1,4 +1,4 @@
-//! Recent token rotation times and process pauses, used to set the loss timeout.
+//! How slow the ring and this process have recently been. Deadlines and leases follow it.
 
 use core::time::Duration;
 
@@ -7,7 +7,38 @@ use crate::{Instant, RingId};
 /// The recorded maximum decays to zero within this many times its own length.
 const MEMORY: u32 = 64;
 
-/// The longest recent silence that was not caused by a failure, across rings.
+/// A delay is forgotten within 256 times its length, or within this time if that is shorter.
+const PEAK_MEMORY_MAX: Duration = Duration::from_mins(1);
+
+/// A process that is this late once was paused. Only a repetition shows that its host is busy.
+const PAUSE_MIN: Duration = Duration::from_millis(400);
+
+/// The longest recent delay of one kind.
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Peak {
+    length: Duration,
+    noted: Instant,
+}
+
+impl Peak {
+    fn get(&self, now: Instant) -> Duration {
+        let memory = (self.length * 256).min(PEAK_MEMORY_MAX);
+        match memory.checked_sub(now.since(self.noted)) {
+            Some(left) if left >= memory / 2 => self.length,
+            Some(_) => self.length / 2,
+            None => Duration::ZERO,
+        }
+    }
+
+    fn note(&mut self, now: Instant, length: Duration) {
+        if length >= self.get(now) {
+            *self = Self { length, noted: now };
+        }
+    }
+}
+
+/// Recent silences and delays that were not caused by a failure, across rings.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Pace {
@@ -15,6 +46,13 @@ pub(super) struct Pace {
     noted: Instant,
     /// Last visit and ring of a token that was declared lost.
     alarm: Option<(Instant, RingId)>,
+    /// The time of a rotation without the token's rest, and that of the last one.
+    transit: Peak,
+    last_transit: Duration,
+    /// How late this process handles its timers.
+    lateness: Peak,
+    /// The same without single pauses.
+    usual_lateness: Peak,
 }
 
 impl Pace {
@@ -23,6 +61,36 @@ impl Pace {
         let faded = self.longest.saturating_sub(now.since(self.noted) / MEMORY);
         self.longest = faded.max(silence);
         self.noted = now;
+    }
+
+    /// Records a rotation without the token's rest. A single slow one is a pause or a loss; two in a row show the ring's speed.
+    pub(super) fn note_transit(&mut self, now: Instant, transit: Duration) {
+        let before = core::mem::replace(&mut self.last_transit, transit);
+        self.transit.note(now, transit.min(before));
+    }
+
+    /// Records that a timer was handled this late.
+    pub(super) fn note_lateness(&mut self, now: Instant, lateness: Duration) {
+        let is_another = self.lateness.noted + lateness < now;
+        let before = self.lateness.get(now);
+        if lateness < PAUSE_MIN || is_another && before >= lateness / 2 {
+            self.usual_lateness.note(now, lateness);
+        }
+        self.lateness.note(now, lateness);
+    }
+
+    pub(super) fn lateness(&self, now: Instant) -> Duration {
+        self.lateness.get(now)
+    }
+
+    /// Returns how long an answer from any member may take. No round trip is longer than a rotation.
+    pub(super) fn delay(&self, now: Instant) -> Duration {
+        self.transit.get(now) + self.lateness.get(now)
+    }
+
+    /// Returns the same as `delay`, without single pauses of this process.
+    pub(super) fn usual_delay(&self, now: Instant) -> Duration {
+        self.transit.get(now) + self.usual_lateness.get(now)
     }
 
     /// Records that the token of a ring, last seen at `last`, was declared lost.
@@ -64,6 +132,18 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_repeated_pauses_are_usual() {
+        let (mut pace, pause) = (Pace::default(), Duration::from_secs(1));
+        let now = Instant::ZERO + pause * 100;
+        pace.note_lateness(now, pause);
+        pace.note_lateness(now, pause);
+        assert_eq!(pace.delay(now), pause);
+        assert_eq!(pace.usual_delay(now), Duration::ZERO);
+        pace.note_lateness(now + pause * 5, pause);
+        assert_eq!(pace.usual_delay(now + pause * 5), pause);
+    }
     use crate::NodeId;
 
     const TOKEN: Duration = Duration::from_secs(5);
@@ -86,6 +166,16 @@ mod tests {
         assert_eq!(pace.longest(), Duration::from_millis(500));
         pace.note(at(100), Duration::from_millis(100));
         assert_eq!(pace.longest(), Duration::from_millis(100));
+    }
+
+    #[test]
+    fn only_lasting_slowness_counts_as_delay_and_is_forgotten() {
+        let (mut pace, second) = (Pace::default(), Duration::from_secs(1));
+        pace.note_transit(at(1), second);
+        assert_eq!(pace.delay(at(1)), Duration::ZERO);
+        pace.note_transit(at(2), second);
+        let delays = [2, 31, 33, 63].map(|secs| pace.delay(at(secs)));
+        assert_eq!(delays, [second, second, second / 2, Duration::ZERO]);
     }
 
     #[test]

@@ -1,4 +1,7 @@
-//! Ping answers of the other members' hosts.
+//! What pings have shown about the other members' hosts.
+//!
+//! A missing answer only means something if the host would have answered. Packet filters block pings or limit their rate, and may be
+//! loaded at any time. So a host is tried with a burst of pings, then with one each second, and only judged while it passes.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -6,64 +9,218 @@ use core::time::Duration;
 
 use crate::{Instant, NodeId};
 
-/// Time after an answer until the host is pinged again. Without it, the pings of sixteen members would fill a processor.
-const PAUSE: Duration = Duration::from_millis(50);
+/// Pings in a burst, and how many of them may be lost. Rate limits usually allow bursts of five or ten.
+const BURST: u32 = 16;
+const BURST_LOST_MAX: u32 = 3;
+
+/// Time between two trials of a host. It doubles with each burst that fails, at most [`PAUSE_DOUBLINGS_MAX`] times.
+const TRIAL_PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_DOUBLINGS_MAX: u32 = 6;
+
+/// A node that is heard while its host doesn't answer gets this many times as long: the way to it may only have a long queue.
+const ONE_WAY_FACTOR: u32 = 10;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+enum Trust {
+    /// The host has not answered enough.
+    #[default]
+    None,
+    /// It has answered a single ping. It is only judged once another node has raised the alarm.
+    Some,
+    /// It has answered a burst, and each trial since.
+    Full,
+    /// The same, but the answer to the last trial is late.
+    Suspended,
+}
+
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Host {
+    trust: Trust,
+    /// When the last trial began, the answers that it still needs, and the trust that they earn.
+    trial: Option<(Instant, u32, Trust)>,
+    failed_bursts: u32,
+    round_trip: Duration,
+    /// During a silence: when the host was first pinged, and when it answered.
+    asked: Option<Instant>,
+    answered: Option<Instant>,
+    /// Its node was heard since the token was last here.
+    spoke: bool,
+}
+
+impl Host {
+    /// Returns the number of pings for a trial now.
+    fn trial(&mut self, now: Instant, is_watched: bool, period: Duration) -> u32 {
+        if let Some((began, owed, _)) = self.trial {
+            let waited = now.since(began);
+            if owed > 0 && self.trust == Trust::Full && waited >= period.max(self.round_trip * 4) {
+                self.trust = Trust::Suspended;
+            }
+            let doublings = self.failed_bursts.min(PAUSE_DOUBLINGS_MAX);
+            if !is_watched || waited < TRIAL_PAUSE * (1 << doublings) {
+                return 0;
+            }
+            if owed > 0 {
+                self.failed_bursts += u32::from(self.trust == Trust::None);
+                self.trust = Trust::None;
+            }
+        }
+        let (pings, owed, earns) = match (is_watched, self.trust) {
+            (false, _) => (1, 1, Trust::Some),
+            (true, Trust::Full) => (1, 1, Trust::Full),
+            (true, _) => (BURST, BURST - BURST_LOST_MAX, Trust::Full),
+        };
+        self.trial = Some((now, owed, earns));
+        pings
+    }
+}
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Pings {
-    /// The last answer of each host since the current ring was installed.
-    pub(super) answers: BTreeMap<NodeId, Instant>,
-    /// When the token became overdue; `None` while it circulates.
-    pub(super) began: Option<Instant>,
-    pub(super) sent: Instant,
-    pub(super) trials: u32,
-    /// The longest round trip while the token circulated.
-    slowest: Duration,
+    hosts: BTreeMap<NodeId, Host>,
+    /// The hosts that this node tries, and pings when the token is overdue.
+    watched: Vec<NodeId>,
+    /// When the token became overdue, and the last round of pings since; `None` while it circulates.
+    silence: Option<(Instant, Instant)>,
+    /// True if anything about the present silence has been recorded.
+    is_marked: bool,
+    /// No trial needs attention before this time.
+    next_trial: Instant,
 }
 
 impl Pings {
-    /// Records an answer.
-    pub(super) fn answer(&mut self, node: NodeId, now: Instant) {
-        if self.began.is_none() {
-            self.slowest = self.slowest.max(now.since(self.sent));
+    /// Starts over with the other members of a new ring. Watched hosts that came along keep their trust.
+    pub(super) fn on_ring(&mut self, others: &[NodeId], watched: Vec<NodeId>, joined: &[NodeId]) {
+        let stays = |node: &NodeId| watched.contains(node) && !joined.contains(node);
+        self.hosts
+            .retain(|node, host| stays(node) && host.trust != Trust::Some);
+        for &node in others {
+            self.hosts.entry(node).or_default();
         }
-        self.answers.insert(node, now);
+        self.watched = watched;
+        self.next_trial = Instant::ZERO;
     }
 
-    /// Stops judging a host until it answers again.
-    pub(super) fn forget(&mut self, node: NodeId) {
-        self.answers.remove(&node);
+    /// Ends a silence. Returns the hosts to try now, once for each ping.
+    pub(super) fn on_token(&mut self, now: Instant, period: Duration) -> Vec<NodeId> {
+        self.silence = None;
+        if core::mem::take(&mut self.is_marked) {
+            for host in self.hosts.values_mut() {
+                (host.asked, host.answered, host.spoke) = (None, None, false);
+            }
+        }
+        let mut pings = Vec::new();
+        if now >= self.next_trial {
+            self.next_trial = now + period / 2;
+            for (node, host) in &mut self.hosts {
+                let count = host.trial(now, self.watched.contains(node), period);
+                pings.extend((0..count).map(|_| *node));
+            }
+        }
+        pings
     }
 
-    /// Returns since when a host has been pinged in vain, or will be pinged again; `None` if it never answered, or the token circulates.
-    fn asked_since(&self, node: NodeId) -> Option<Instant> {
-        let (answered, began) = (*self.answers.get(&node)?, self.began?);
-        Some(if answered < began {
-            began
-        } else {
-            answered + PAUSE
-        })
+    /// Returns true if any host answers pings.
+    pub(super) fn are_useful(&self) -> bool {
+        self.hosts.values().any(|host| host.trust != Trust::None)
     }
 
-    /// Returns true if a host is to be pinged now.
-    pub(super) fn is_due(&self, node: NodeId, now: Instant) -> bool {
-        self.asked_since(node).is_none_or(|at| at <= now)
+    /// Returns true if no first trial is under way.
+    pub(super) fn are_settled(&self) -> bool {
+        let is_known = |host: &Host| host.trust != Trust::None || host.failed_bursts > 0;
+        self.watched.iter().all(|node| is_known(&self.hosts[node]))
     }
 
-    /// Returns the hosts among `others` that have been silent for `period` while another one answered.
-    pub(super) fn silent(&self, now: Instant, others: &[NodeId], period: Duration) -> Vec<NodeId> {
-        let Some(began) = self.began else {
+    /// Records the answer to a ping.
+    pub(super) fn on_answer(&mut self, node: NodeId, now: Instant) {
+        self.on_alive(node, now);
+        let Some(host) = self.hosts.get_mut(&node).filter(|it| it.asked.is_none()) else {
+            return;
+        };
+        if let Some((began, owed @ 1.., earns)) = &mut host.trial {
+            *owed -= 1;
+            if *owed == 0 {
+                host.round_trip = now.since(*began);
+                (host.trust, host.failed_bursts) = (*earns, 0);
+            }
+        }
+    }
+
+    /// Records that a host is up. It isn't judged again in this silence, in which further pings might only exceed its rate limit.
+    pub(super) fn on_alive(&mut self, node: NodeId, now: Instant) {
+        if let Some(host) = self.hosts.get_mut(&node).filter(|it| it.asked.is_some()) {
+            host.answered.get_or_insert(now);
+        }
+    }
+
+    /// Records that a node has asked for the token.
+    pub(super) fn on_call(&mut self, node: NodeId) {
+        if let Some(host) = self.hosts.get_mut(&node) {
+            (host.spoke, self.is_marked) = (true, true);
+        }
+    }
+
+    /// Returns when the token became overdue, and the last round of pings since.
+    pub(super) fn silence(&self) -> Option<(Instant, Instant)> {
+        self.silence
+    }
+
+    /// Returns true if any host has answered in this silence.
+    pub(super) fn has_answer(&self) -> bool {
+        self.hosts.values().any(|host| host.answered.is_some())
+    }
+
+    /// Returns those of `others` to ping now: the watched ones that haven't answered, or all such if `is_alarmed`. After a `stall`
+    /// of this process, in which it asked nobody, they all get their time again.
+    pub(super) fn ask(
+        &mut self,
+        now: Instant,
+        others: &[NodeId],
+        is_alarmed: bool,
+        stall: Duration,
+    ) -> Vec<NodeId> {
+        let (began, last) = self.silence.unwrap_or((now, now));
+        (self.silence, self.is_marked) = (Some((began, now)), true);
+        let mut pings = Vec::new();
+        for (node, host) in &mut self.hosts {
+            let is_meant = is_alarmed || self.watched.contains(node);
+            if is_meant && host.answered.is_none() && others.contains(node) {
+                let asked = host.asked.filter(|_| now.since(last) <= stall);
+                host.asked = asked.or(Some(now));
+                pings.push(*node);
+            }
+        }
+        pings
+    }
+
+    /// Returns those of `others` whose hosts have been silent for `period` since another one answered. The delay of that answer
+    /// shows how slow this node's own link is.
+    pub(super) fn silent(
+        &self,
+        now: Instant,
+        others: &[NodeId],
+        is_alarmed: bool,
+        period: Duration,
+    ) -> Vec<NodeId> {
+        let answers = self.hosts.values();
+        let Some((answered, asked)) = answers.filter_map(|it| it.answered.zip(it.asked)).min()
+        else {
             return Vec::new();
         };
-        let period = period.max(self.slowest * 4);
-        let answered = |node: &NodeId| self.answers.get(node).is_some_and(|&at| at >= began);
-        if !others.iter().any(answered) {
-            return Vec::new();
-        }
-        let is_silent =
-            |node: &NodeId| self.asked_since(*node).is_some_and(|at| at + period <= now);
-        others.iter().copied().filter(is_silent).collect()
+        let period = period.max(answered.since(asked) * 2);
+        let is_silent = |node: &&NodeId| {
+            self.hosts.get(node).is_some_and(|host| {
+                let is_judged =
+                    host.trust == Trust::Full || is_alarmed && host.trust == Trust::Some;
+                let factor = if host.spoke { ONE_WAY_FACTOR } else { 1 };
+                let period = (period * factor).max(host.round_trip * 4);
+                let is_over = |asked: Instant| asked.max(answered) + period <= now;
+                is_judged && host.answered.is_none() && host.asked.is_some_and(is_over)
+            })
+        };
+        others.iter().filter(is_silent).copied().collect()
     }
 }
 
@@ -78,45 +235,70 @@ mod tests {
         Instant::ZERO + Duration::from_millis(ms)
     }
 
-    /// Nodes 2 and 3 have answered a first ping, 4 never does.
-    fn learnt() -> Pings {
+    /// The token comes, and each host answers at most so many of the pings that follow.
+    fn visit(pings: &mut Pings, ms: u64, limits: [usize; 3]) {
+        let sent = pings.on_token(at(ms), PERIOD);
+        for (node, limit) in OTHERS.into_iter().zip(limits) {
+            for _ in sent.iter().filter(|it| **it == node).take(limit) {
+                pings.on_answer(node, at(ms + 1));
+            }
+        }
+    }
+
+    fn tried(limits: [usize; 3]) -> Pings {
         let mut pings = Pings::default();
-        pings.answer(NodeId(2), at(1));
-        pings.answer(NodeId(3), at(1));
-        pings.began = Some(at(1000));
+        pings.on_ring(&OTHERS, OTHERS.into(), &OTHERS);
+        visit(&mut pings, 0, limits);
         pings
     }
 
-    #[test]
-    fn silent_host_is_reported_if_another_answers() {
-        let mut pings = learnt();
-        pings.answer(NodeId(2), at(1005));
-        assert_eq!(pings.silent(at(1099), &OTHERS, PERIOD), []);
-        assert_eq!(pings.silent(at(1100), &OTHERS, PERIOD), [NodeId(3)]);
+    /// The token is overdue at 5 s, and node 2 answers after `delay` ms. Returns the silent hosts, and after how many ms.
+    fn verdict(pings: &mut Pings, delay: u64) -> Option<(Vec<NodeId>, u64)> {
+        pings.ask(at(5000), &OTHERS, false, PERIOD);
+        pings.on_answer(NodeId(2), at(5000 + delay));
+        let silent = |ms| (pings.silent(at(5000 + ms), &OTHERS, false, PERIOD), ms);
+        (0..3000).map(silent).find(|(nodes, _)| !nodes.is_empty())
     }
 
     #[test]
-    fn host_that_answered_is_pinged_later_and_gets_a_whole_period() {
-        let mut pings = learnt();
-        pings.answer(NodeId(2), at(1001));
-        let due = |ms| OTHERS.map(|node| pings.is_due(node, at(ms)));
-        assert_eq!(due(1005), [false, true, true]);
-        assert_eq!(due(1051), [true, true, true]);
-        assert_eq!(pings.silent(at(1150), &OTHERS, PERIOD), [NodeId(3)]);
-        assert_eq!(pings.silent(at(1151), &OTHERS, PERIOD), OTHERS[..2]);
+    fn a_silent_host_is_reported_if_another_answers() {
+        let mut pings = tried([99, 99, 0]);
+        assert_eq!(verdict(&mut pings, 1), Some(([NodeId(3)].into(), 101)));
+        assert_eq!(pings.ask(at(5005), &OTHERS, false, PERIOD), OTHERS[1..]);
     }
 
     #[test]
     fn no_host_is_reported_if_none_answers() {
-        assert_eq!(learnt().silent(at(2000), &OTHERS, PERIOD), []);
+        let mut pings = tried([99; 3]);
+        pings.ask(at(5000), &OTHERS, false, PERIOD);
+        assert_eq!(pings.silent(at(9000), &OTHERS, false, PERIOD), []);
     }
 
     #[test]
-    fn slow_answers_extend_the_period() {
-        let mut pings = learnt();
-        pings.slowest = Duration::from_millis(60);
-        pings.answer(NodeId(2), at(1050));
-        assert_eq!(pings.silent(at(1239), &OTHERS, PERIOD), []);
-        assert_eq!(pings.silent(at(1240), &OTHERS, PERIOD), [NodeId(3)]);
+    fn a_host_with_a_rate_limit_is_not_judged() {
+        assert_eq!(verdict(&mut tried([99, 5, 10]), 1), None);
+    }
+
+    #[test]
+    fn a_filter_that_is_loaded_later_is_noticed() {
+        let mut pings = tried([99; 3]);
+        visit(&mut pings, 1000, [99, 0, 0]);
+        visit(&mut pings, 1100, [99, 0, 0]);
+        assert_eq!(verdict(&mut pings, 1), None);
+        visit(&mut pings, 2000, [99, 99, 0]);
+        assert_eq!(verdict(&mut pings, 1), Some(([NodeId(3)].into(), 101)));
+    }
+
+    #[test]
+    fn a_late_first_answer_gives_the_others_more_time() {
+        let verdict = verdict(&mut tried([99, 99, 0]), 400);
+        assert_eq!(verdict, Some(([NodeId(3)].into(), 1200)));
+    }
+
+    #[test]
+    fn a_node_that_is_heard_gets_more_time() {
+        let mut pings = tried([99, 99, 0]);
+        pings.on_call(NodeId(3));
+        assert_eq!(verdict(&mut pings, 1), Some(([NodeId(3)].into(), 1001)));
     }
 }

@@ -40,6 +40,10 @@ impl Suspicions {
         self.heard.get(&node).is_none_or(|&until| until <= now)
     }
 
+    pub(super) fn is_refused(&self, node: NodeId) -> bool {
+        matches!(self.suspects.get(&node), Some((_, Reason::Refused)))
+    }
+
     /// Records a JOIN from a node. If datagrams to it were refused, further refusals are ignored for one token timeout, to avoid
     /// gathering repeatedly.
     pub(super) fn hear(&mut self, node: NodeId, now: Instant, timing: &Timing) {

@@ -4,12 +4,13 @@ use core::fmt;
 use core::time::Duration;
 
 pub use super::detection::Detection;
+use super::mode::{Cause, FailureDetection, Mode};
 
 /// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` means the default, as 0 does unless it disables
 /// something.
 ///
-/// Times are in milliseconds, and each timer must be at least 30. Keys that start with `detect_` exist only in this program. All are
-/// checked together, by [`Timing::resolve`]. Source: corosync.conf(5) and the `totem` section's validation in corosync 3.1.7.
+/// Times are in milliseconds, and each timer must be at least 30. `failure_detection` and the keys that start with `detect_` exist only in this
+/// program. All are checked together, by [`Timing::resolve`]. Source: corosync.conf(5) and the `totem` section's validation in corosync 3.1.7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimingKeys {
     /// Time without a token after which the ring is declared lost. Default 3000.
@@ -51,6 +52,8 @@ pub struct TimingKeys {
     pub max_network_delay: Option<u32>,
     /// If true, a retransmission request also releases a held token. Default no.
     pub cancel_token_hold_on_retransmit: Option<bool>,
+    /// How silence is judged. Default: [`FailureDetection::Auto`].
+    pub failure_detection: FailureDetection,
     /// See [`Detection::refused`]. Default yes.
     pub detect_refused: Option<bool>,
     /// See [`Detection::unplugged`]. Default yes.
@@ -129,6 +132,9 @@ pub struct Timing {
     pub(super) cancel_token_hold_on_retransmit: bool,
     #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) detection: Detection,
+    pub(super) failure_detection: FailureDetection,
+    /// The reason why these timers themselves ask for patience.
+    patience: Option<Cause>,
 }
 
 /// Maximum number of messages per visit, without a configured limit.
@@ -151,6 +157,7 @@ impl Timing {
         let bounded = [keys.max_messages, keys.window_size]
             .iter()
             .any(|key| key.is_some_and(|messages| messages != 0));
+        let patience = patience(keys);
         let keys = keys.with_defaults();
         let value = Option::<u32>::unwrap_or_default;
         let beyond_two = u32::try_from(nodes.saturating_sub(2)).unwrap_or(u32::MAX);
@@ -203,6 +210,8 @@ impl Timing {
             max_network_delay: ms(max_network_delay),
             cancel_token_hold_on_retransmit: keys.cancel_token_hold_on_retransmit == Some(true),
             detection: detection(&keys, written, token),
+            failure_detection: keys.failure_detection,
+            patience,
         })
     }
 
@@ -264,12 +273,59 @@ impl Timing {
         &self.detection
     }
 
-    /// Returns the same timing without early failure detection and bursts, as in corosync.
+    /// Returns the operator's choice of the mode.
+    #[must_use]
+    pub fn failure_detection(&self) -> FailureDetection {
+        self.failure_detection
+    }
+
+    /// Returns the reason why a node with these timers is patient, whatever runs on it; `None` if it may be fast.
+    #[must_use]
+    pub fn patience(&self) -> Option<Cause> {
+        self.patience
+    }
+
+    /// Returns the timers that apply in a patient ring: no member is suspected early. The token keeps its pulse.
+    #[must_use]
+    pub fn patient(&self) -> Self {
+        let detection = Detection {
+            pulse: self.detection.pulse,
+            ..Detection::OFF
+        };
+        Self {
+            detection,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the timers that apply in a mode.
+    #[must_use]
+    pub fn in_mode(&self, mode: Mode) -> Self {
+        if mode.is_patient() {
+            self.patient()
+        } else {
+            self.clone()
+        }
+    }
+
+    /// Returns the longest time for which a whole host may stand still or be cut off without losing its place. A slow ring allows
+    /// more. Without early detection, the token may just have been due when the pause began.
+    #[must_use]
+    pub fn pause_survived(&self) -> Duration {
+        match (self.detection.unreachable, self.suspect_timeout()) {
+            (Duration::ZERO, _) | (_, None) => self.outage().saturating_sub(self.rest()),
+            (unreachable, _) => unreachable,
+        }
+    }
+
+    /// Returns the timing of corosync itself: no early detection, no bursts, and no word about the mode.
     #[must_use]
     pub fn as_corosync(self) -> Self {
         Self {
             burst_max: 0,
             detection: Detection::OFF,
+            failure_detection: FailureDetection::Auto,
+            patience: Some(Cause::Corosync),
             ..self
         }
     }
@@ -306,12 +362,6 @@ impl Timing {
         (!suspect_timeout.is_zero()).then(|| suspect_timeout.max(three_joins))
     }
 
-    /// Returns how long lists may differ before live nodes are reinstated. Failed lists are then ignored for twice as long, and
-    /// both periods must end before `consensus`.
-    pub(super) fn reinstate_after(&self) -> Option<Duration> {
-        Some((self.suspect_timeout()? * 3 / 2).min(self.consensus / 4))
-    }
-
     /// Returns how long the token of an idle ring may be absent before it is declared lost, if recent rotations were short.
     #[must_use]
     pub fn silence(&self) -> Duration {
@@ -323,6 +373,18 @@ impl Timing {
     pub fn outage(&self) -> Duration {
         let suspect_timeout = self.suspect_timeout().unwrap_or(self.consensus);
         self.silence() + suspect_timeout.min(self.consensus)
+    }
+}
+
+/// An operator who sets a timer relies on it.
+fn patience(keys: &TimingKeys) -> Option<Cause> {
+    let is_set = |key: Option<u32>| key.is_some_and(|value| value != 0);
+    let has_timers =
+        is_set(keys.token) || is_set(keys.consensus) || keys.token_coefficient.is_some();
+    match keys.failure_detection {
+        FailureDetection::Auto => has_timers.then_some(Cause::Timers),
+        FailureDetection::Patient => Some(Cause::Chosen),
+        FailureDetection::Fast => None,
     }
 }
 

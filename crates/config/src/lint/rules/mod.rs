@@ -15,6 +15,8 @@ mod config_differs;
 mod config_version_differs;
 mod consensus_short;
 mod crypto_differs;
+mod detection_fast;
+mod detection_unused;
 mod device_refused;
 mod device_votes;
 mod even_votes;
@@ -115,6 +117,8 @@ pub(super) const ALL: &[Rule] = &[
     config_differs::RULE,
     token_short::RULE,
     consensus_short::RULE,
+    detection_fast::RULE,
+    detection_unused::RULE,
     ping_timers::RULE,
     knet_value::RULE,
     interface_loss::RULE,

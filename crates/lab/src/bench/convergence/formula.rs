@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use ringwright_node::ring::Cause;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{BOOT, Fault};
@@ -35,6 +36,7 @@ pub(super) fn predict(line: Line, implementation: Implementation) -> Option<Pred
     };
     let timing = Timing::resolve(&keys, line.nodes as usize).ok()?;
     let timing = match implementation {
+        Implementation::Ringwright if line.parameters.is_patient => timing.patient(),
         Implementation::Ringwright => timing,
         _ => timing.as_corosync(),
     };
@@ -82,7 +84,8 @@ impl RingChange {
             }
             // The others hear the node, it hears them, and they hear its reply.
             Fault::Join => {
-                let loads = if self.detects() { 0.0 } else { LOADING };
+                let is_corosync = self.timing.patience() == Some(Cause::Corosync);
+                let loads = if is_corosync { LOADING } else { 0.0 };
                 self.forms(loads + 3.0 * self.join, n, n + 1.0)
             }
             Fault::Leave => self.forms(2.0 * self.join, others, n),
@@ -176,6 +179,7 @@ mod tests {
     fn predicted_datagrams_match_measurement() {
         let parameters = Parameters {
             token: 1000,
+            is_patient: false,
             token_coefficient: 0,
             latency: 50,
             loss: 0,

@@ -62,6 +62,7 @@ struct Line {
 struct Parameters {
     token: u32,
     token_coefficient: u32,
+    is_patient: bool,
     latency: u32,
     loss: u32,
 }
@@ -110,6 +111,7 @@ fn trials(options: &Options) -> Vec<Trial> {
                 nodes: line.nodes,
                 token: line.parameters.token,
                 token_coefficient: line.parameters.token_coefficient,
+                is_patient: line.parameters.is_patient,
                 loss: line.parameters.loss,
                 latency: line.parameters.latency,
             };
@@ -167,6 +169,7 @@ impl Options {
                     parameter_sets.extend(self.sweep.loss.iter().map(|&loss| Parameters {
                         token,
                         token_coefficient,
+                        is_patient: self.sweep.patient,
                         latency,
                         loss,
                     }));
@@ -213,6 +216,7 @@ fn cells(runs: &[Run]) -> Cells {
         let parameters = Parameters {
             token: run.site.token,
             token_coefficient: run.site.token_coefficient,
+            is_patient: run.site.is_patient,
             latency: run.site.latency,
             loss: run.site.loss,
         };

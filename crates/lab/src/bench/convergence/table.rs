@@ -47,6 +47,7 @@ fn head(options: &Options) -> Vec<String> {
     let any = Parameters {
         token: 0,
         token_coefficient: 0,
+        is_patient: false,
         latency: 0,
         loss: 0,
     };

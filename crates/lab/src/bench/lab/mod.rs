@@ -43,6 +43,8 @@ pub(crate) struct Options {
     pub(crate) token: u32,
     /// Milliseconds.
     pub(crate) token_coefficient: u32,
+    /// True if ringwright waits as long as corosync.
+    pub(crate) patient: bool,
     /// Repeats for each program and number of nodes.
     pub(crate) repeats: u32,
     pub(crate) seed: u64,
@@ -85,6 +87,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
         let timers = Timers {
             token: options.token,
             token_coefficient: options.token_coefficient,
+            is_patient: options.patient,
         };
         let mut hosts = Hosts::new(nodes, timers, options.transport)?;
         if key.is_some() {

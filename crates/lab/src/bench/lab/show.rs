@@ -85,8 +85,11 @@ pub(super) fn picture(options: &Options, programs: &[Program], runs: &[Run]) -> 
     Chart {
         title: "From a fault to the new ring, real daemons".into(),
         subtitle: format!(
-            "median, min and max of {} repeats in turn, network namespaces of one machine; token {} ms + {} ms per node beyond two",
-            options.repeats, options.token, options.token_coefficient
+            "median, min and max of {} repeats in turn, network namespaces of one machine; token {} ms + {} ms per node beyond two; ringwright is {}",
+            options.repeats,
+            options.token,
+            options.token_coefficient,
+            crate::bench::detection(options.patient)
         ),
         lines: programs.iter().map(Program::to_string).collect(),
         formula: None,

@@ -111,6 +111,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
     let timers = Timers {
         token: 1000,
         token_coefficient: 650,
+        is_patient: true,
     };
     let mut hosts = Hosts::new(options.nodes, timers, options.transport)?;
     if options.no_offload {

@@ -39,6 +39,9 @@ pub(crate) struct Lab {
     /// `totem.token_coefficient`, ms for each node beyond two
     #[arg(long, value_name = "MS", default_value = "650")]
     token_coefficient: u32,
+    /// Let ringwright wait as long as corosync (`failure_detection: patient`) instead of detecting failures fast
+    #[arg(long)]
+    patient: bool,
     /// Seed for the choice of nodes and delays
     #[arg(long, value_name = "NUMBER", default_value = "1")]
     seed: u64,
@@ -57,6 +60,7 @@ impl Lab {
             transport: self.transport,
             token: self.token,
             token_coefficient: self.token_coefficient,
+            patient: self.patient,
             repeats: self.repeats,
             seed: self.seed,
             json: self.json,

@@ -38,6 +38,8 @@ pub const VOTEQUORUM: u32 = 5;
 pub const SERVICE_GROUP: &[u8] = b"a";
 /// The totempg group of the sync engine.
 pub const SYNC_GROUP: &[u8] = b"sync";
+/// The totempg group of ringwright nodes. corosync orders its messages, and delivers them to nobody.
+pub const STANCE_GROUP: &[u8] = b"ringwright";
 /// Number of bytes before a body in group `a`.
 pub const SERVICE_PREFIX_LEN: usize = 5;
 /// Maximum number of groups accepted in a message; corosync uses one.
@@ -66,6 +68,8 @@ pub enum Message {
     Cpg(cpg::Message),
     /// Service 5.
     Votequorum(votequorum::Message),
+    /// Group `ringwright`, one byte: what the sender says about the mode of failure detection, as in its JOINs.
+    Stance(u8),
     /// Group `a`, but an unknown service or function. To be ignored.
     Unknown {
         /// The service.
@@ -75,7 +79,7 @@ pub enum Message {
         /// The body, including its 16-byte header.
         body: Bytes,
     },
-    /// Any groups other than `a` or `sync` alone. To be ignored.
+    /// Any other groups. To be ignored.
     OtherGroups {
         /// The names of the groups; at most [`GROUPS_MAX`].
         groups: Vec<Bytes>,
@@ -123,6 +127,9 @@ impl Message {
                 r.end()?;
                 Ok(message)
             }
+            [group] if group == STANCE_GROUP && body.len() == 1 => {
+                Ok(Self::Stance(Reader::new(&body).u8()?))
+            }
             _ => Ok(Self::OtherGroups { groups, body }),
         }
     }
@@ -163,6 +170,7 @@ impl Message {
             Self::Cfg(message) => message.encode(),
             Self::Cpg(message) => message.encode(),
             Self::Votequorum(message) => message.encode(),
+            Self::Stance(stance) => encode_groups(&[STANCE_GROUP], &[*stance]),
             Self::Unknown { body, .. } => encode_groups(&[SERVICE_GROUP], body),
             Self::OtherGroups { groups, body } => encode_groups(groups, body),
         };

@@ -1,0 +1,33 @@
+//! Settings of fast failure detection in a file that makes the ring patient.
+
+use ringwright_totem::ring::keys::TIMING_KEYS;
+
+use super::{Check, Cluster, Findings, Rule, Severity};
+
+pub(super) const RULE: Rule = Rule {
+    name: "detection-unused",
+    severity: Severity::Warning,
+    concerns: "ringwright; corosync ignores the keys",
+    summary: "a `detect_` key without effect, because the ring is patient",
+    explanation: "A file that sets `token`, `token_coefficient` or `consensus`, or says `failure_detection: patient`, gets exactly \
+        corosync's times. Of the keys that tune early detection, only `detect_pulse` has an effect then.",
+    remedy: "remove the key; or remove the timers, so that the ring is fast where that is safe",
+    check: Check::Cluster(check),
+    fix: None,
+};
+
+fn check(cluster: &Cluster, found: &mut Findings) {
+    for (file, config) in cluster.configs() {
+        let Some(cause) = config.totem.timing.patience() else {
+            continue;
+        };
+        let names = TIMING_KEYS.iter().map(|key| key.name);
+        for name in names.filter(|name| name.starts_with("detect_") && *name != "detect_pulse") {
+            let path = format!("totem.{name}");
+            if config.cmap.get(&path).is_some() {
+                let message = format!("`{name}` has no effect, as the file {cause}");
+                found.at(file, config.place(&path), message);
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! The deadlines by which this node judges the others: they follow the mode, what was measured, and earlier failures.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::context::Context;
+use super::event::Event;
+use super::mode::{FailureDetection, Mode, Stance};
+use super::timers::Timer;
+use crate::NodeId;
+
+/// The wait for suspects grows by its configured length with each of this many candidates, whose JOINs all have to be read.
+const CANDIDATES_PER_WAIT: usize = 16;
+
+/// Deadlines double with each failed attempt to form a ring, at most this often. corosync's own are the limit anyway.
+const DOUBLINGS_MAX: u32 = 10;
+
+impl Context {
+    /// Returns what this node says about the mode.
+    pub(super) fn stance(&self) -> Stance {
+        Stance {
+            insists: self.configured.failure_detection == FailureDetection::Fast,
+            cause: self.configured.patience().or(self.need),
+        }
+    }
+
+    /// Records what a node says about the mode.
+    pub(super) fn note_stance(&mut self, node: NodeId, stance: Stance) {
+        if self.stances.set(node, stance) {
+            self.review_mode();
+        }
+    }
+
+    /// Determines the mode from the members and the candidates for the next ring.
+    pub(super) fn review_mode(&mut self) {
+        self.stances.set(self.me, self.stance());
+        let mut nodes = Vec::from([self.me]);
+        nodes.extend(self.installed.members.iter().chain(self.lists.proc()));
+        let mode = self.stances.mode(&nodes);
+        let before = core::mem::replace(&mut self.mode, mode);
+        self.timing = self.configured.in_mode(mode);
+        if mode.is_patient() && !before.is_patient() {
+            self.withdraw_suspicions();
+        }
+        let without_node = |mode| match mode {
+            Mode::Fast => None,
+            Mode::FastDespite(_, cause) => Some((false, cause)),
+            Mode::Patient(_, cause) => Some((true, cause)),
+        };
+        if without_node(mode) != without_node(before) {
+            self.report_mode();
+        }
+    }
+
+    pub(super) fn report_mode(&mut self) {
+        let pause = self.timing.pause_survived();
+        self.event(Event::Mode(self.mode, pause));
+    }
+
+    /// The ring has become patient: deadlines that were set early move to corosync's.
+    fn withdraw_suspicions(&mut self) {
+        self.suspicions.forget();
+        self.timers.cancel(Timer::Suspicion);
+        self.timers.cancel(Timer::Ping);
+        if self.timers.is_set(Timer::TokenLoss) {
+            self.start(Timer::TokenLoss, self.timing.token);
+        }
+    }
+
+    /// Returns the time without a token after which it is declared lost.
+    pub(super) fn loss(&self) -> Duration {
+        let loss = self.timing.loss(self.pace.longest());
+        self.doubled(loss).min(self.timing.token)
+    }
+
+    /// Returns how long to wait for silent suspects if other nodes answer; `None` if only `consensus` decides.
+    pub(super) fn suspect_timeout(&self) -> Option<Duration> {
+        self.timing
+            .suspect_timeout()
+            .map(|wait| self.stretched(wait))
+    }
+
+    /// Returns how long lists may differ before live nodes are reinstated. Failed lists are then ignored for twice as long, and
+    /// both periods must end before `consensus`.
+    pub(super) fn reinstate_after(&self) -> Option<Duration> {
+        let wait = self.stretched(self.configured.suspect_timeout()?);
+        Some((wait * 3 / 2).min(self.timing.consensus / 4))
+    }
+
+    /// Returns the time for answers to JOINs, given the time on a small, fast and quiet ring.
+    fn stretched(&self, wait: Duration) -> Duration {
+        let size = self.lists.proc().len().div_ceil(CANDIDATES_PER_WAIT);
+        let wait = wait * u32::try_from(size.max(1)).unwrap_or(1);
+        self.doubled(wait.max(self.pace.delay(self.now) * 4))
+    }
+
+    fn doubled(&self, wait: Duration) -> Duration {
+        wait.saturating_mul(1 << self.failed_attempts.min(DOUBLINGS_MAX))
+    }
+
+    /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
+    /// another reason.
+    pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
+        (waited / 16).clamp(self.timing.retransmit(), self.timing.token_retransmit)
+    }
+}

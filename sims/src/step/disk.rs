@@ -1,0 +1,42 @@
+//! The disks of the machines, on which nodes store their ring sequences.
+
+use ringwright_node::{Input, NodeId, Stable};
+
+use super::Step;
+use crate::history::RecordKind;
+
+impl Step {
+    /// Stores a state at once, after a write that is in progress.
+    pub(super) fn store(&mut self, id: NodeId, stable: Stable) {
+        if let Some((_, writing)) = &mut self.host(id).writing {
+            writing.1 = stable;
+        }
+        self.write(id, stable);
+    }
+
+    /// Begins a write that takes up to the settings' `sync_time`. A crash meanwhile loses it.
+    pub(super) fn reserve(&mut self, id: NodeId, stable: Stable) {
+        let longest = self.settings.sync_time;
+        let done = self.now + longest / 2 + self.rng.duration(longest / 2);
+        self.host(id).writing = Some((done, (stable.ring_seq, stable)));
+    }
+
+    /// Ends the write in progress.
+    pub(super) fn finish_write(&mut self, id: NodeId) {
+        if let Some((_, (seq, stable))) = self.host(id).writing.take() {
+            self.write(id, stable);
+            self.input(id, Input::Reserved(seq));
+        }
+    }
+
+    fn write(&mut self, id: NodeId, stable: Stable) {
+        self.history.digest.number(stable.ring_seq);
+        let host = self.host(id);
+        if host.crash_at_store != Some(false) {
+            host.stable = stable;
+        }
+        if host.crash_at_store.is_some() {
+            self.end(id, RecordKind::Crashed);
+        }
+    }
+}

@@ -1,0 +1,274 @@
+//! A patient ring loses no node that corosync keeps, and reports no loss earlier.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+use std::time::Duration;
+
+use ringwright_node::ring::{Cause, Mode};
+use ringwright_node::{Event, NodeId};
+use ringwright_sims::script::{Link, Store, Verb};
+use ringwright_sims::{Cluster, Implementation, RecordKind, Rng, Settings, Setup, Step, World};
+
+/// Returns corosync.conf for nodes 1 to `nodes`, with these lines in its section `totem`.
+pub(crate) fn conf(nodes: u32, totem: &str) -> String {
+    let mut conf = format!("totem {{\nversion: 2\ncluster_name: c\n{totem}\n}}\n");
+    conf += "quorum {\nprovider: corosync_votequorum\n}\nnodelist {\n";
+    for node in 1..=nodes {
+        let _ = writeln!(
+            conf,
+            "node {{\nnodeid: {node}\nname: n{node}\nring0_addr: 10.0.0.{node}\n}}"
+        );
+    }
+    conf + "}\n"
+}
+
+/// Returns the settings of machines with this file, of which some run corosync.
+pub(crate) fn settings(conf: &str, corosync: &[u32], seed: u64) -> Settings {
+    let mut setup = Setup::from_conf(conf, Implementation::Ringwright, &BTreeMap::new()).unwrap();
+    for &node in corosync {
+        setup.machine(NodeId(node)).implementation = Implementation::Corosync3_1_7;
+    }
+    Settings::from_setup(setup, seed)
+}
+
+fn idle(settings: Settings) -> Cluster {
+    let mut c = Cluster::started(settings);
+    c.until_one_ring();
+    // libknet is slow to notice anything in its first seconds.
+    c.pass(Duration::from_secs(20));
+    c
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Pause,
+    /// The whole host stands still.
+    Stall,
+    Cut,
+    Deaf,
+    Mute,
+    Unplug,
+    Delay,
+    Kill,
+}
+
+const FAULTS: [Fault; 8] = {
+    use Fault::{Cut, Deaf, Delay, Kill, Mute, Pause, Stall, Unplug};
+    [Pause, Stall, Cut, Deaf, Mute, Unplug, Delay, Kill]
+};
+
+/// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
+#[derive(Clone, Copy, Debug)]
+struct Loss {
+    after: Duration,
+    splits_others: bool,
+}
+
+/// A fault of one node in a cluster.
+#[derive(Debug)]
+struct Case {
+    seed: u64,
+    nodes: u32,
+    conf: String,
+    fault: Fault,
+    victim: u32,
+    /// The time before the fault, in which the idle token moves on.
+    phase: Duration,
+    length: Duration,
+    /// The nodes that run corosync in the mixed ring.
+    mixed: Vec<u32>,
+}
+
+impl Case {
+    fn draw(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let nodes = *rng.pick(&[2, 3, 3, 3, 4, 5, 8]);
+        let transport = rng.pick(&["udpu", "knet"]);
+        let timers = rng.pick(&[
+            "failure_detection: patient",
+            "token: 1000",
+            "token: 1000\ntoken_coefficient: 0",
+            "token: 10000",
+            "consensus: 9000",
+        ]);
+        let conf = conf(nodes, &format!("transport: {transport}\n{timers}"));
+        let timing = settings(&conf, &[], 0).timing;
+        let all: Vec<u32> = (1..=nodes).collect();
+        let first = *rng.pick(&all);
+        let mixed = all.iter().filter(|&&it| it == first || rng.chance(200));
+        let (mixed, fault) = (mixed.copied().collect(), *rng.pick(&FAULTS));
+        let longest = match fault {
+            // Each rotation is delayed twice.
+            Fault::Delay => timing.token(),
+            _ => (timing.token() + timing.consensus()) * 5 / 4,
+        };
+        Self {
+            seed,
+            nodes,
+            conf,
+            fault,
+            victim: *rng.pick(&all),
+            phase: rng.duration(timing.hold()),
+            length: rng.duration(longest),
+            mixed,
+        }
+    }
+
+    /// Returns what a fault of this length costs; `None` if no node reports the loss of another.
+    fn loss(&self, corosync: &[u32], length: Duration) -> Option<Loss> {
+        let settings = settings(&self.conf, corosync, self.seed);
+        let outage = settings.timing.token() + settings.timing.consensus();
+        let (mut c, victim) = (idle(settings), [self.victim]);
+        let others: Vec<u32> = (1..=self.nodes).filter(|&it| it != self.victim).collect();
+        let began = c.pass(self.phase).now();
+        let records = c.world().history().records.len();
+        match self.fault {
+            Fault::Pause => c.freeze(self.victim),
+            Fault::Stall => c.freeze(self.victim).isolate(&victim),
+            Fault::Cut => c.isolate(&victim),
+            Fault::Deaf => c.cut_one_way(&others, &victim),
+            Fault::Mute => c.cut_one_way(&victim, &others),
+            Fault::Unplug => c.apply(&Verb::Down(NodeId(self.victim))),
+            Fault::Kill => c.crash(self.victim),
+            Fault::Delay => {
+                let link = Link {
+                    delay: length,
+                    ..Link::default()
+                };
+                c.link(&others, &victim, link.clone())
+                    .link(&victim, &others, link)
+                    .pass(outage * 2)
+            }
+        };
+        c.pass(length).heal().resume(self.victim);
+        c.apply(&Verb::Up(NodeId(self.victim))).pass(outage * 2);
+        let history = c.world().history();
+        let losses = history.records[records..].iter().filter_map(|record| {
+            let RecordKind::Event(Event::Transitional(it)) = &record.kind else {
+                return None;
+            };
+            let is_healthy = |node: &NodeId| node.0 != self.victim;
+            (!it.left.is_empty()).then(|| Loss {
+                after: record.at.since(began),
+                splits_others: is_healthy(&record.life.node) && it.left.iter().any(is_healthy),
+            })
+        });
+        losses.reduce(|first, next| Loss {
+            splits_others: first.splits_others || next.splits_others,
+            ..first
+        })
+    }
+
+    /// Returns what the fault costs a ring of corosync at worst.
+    fn corosync(&self) -> Option<Loss> {
+        let all: Vec<u32> = (1..=self.nodes).collect();
+        // With a longer delay, corosync may form no ring at all, and so report no loss.
+        self.loss(&all, self.length + self.spread())
+            .or_else(|| self.loss(&all, self.length))
+    }
+
+    /// corosync's verdict on the same fault varies with the place of its idle token, its repetitions of it, and its pings on knet.
+    fn spread(&self) -> Duration {
+        let timing = settings(&self.conf, &[], 0).timing;
+        match self.fault {
+            Fault::Delay => timing.hold() / 2,
+            _ => timing.hold() + timing.join() * 2,
+        }
+    }
+}
+
+#[test]
+fn no_fault_costs_a_patient_ring_more_than_corosync() {
+    let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
+    let first = number("RINGWRIGHT_SEED");
+    let count = first.map_or(number("RINGWRIGHT_SCHEDULES").unwrap_or(60), |_| 1);
+    let (mut worse, mut losses) = (Vec::new(), 0);
+    for seed in (first.unwrap_or(0)..).take(usize::try_from(count).unwrap()) {
+        let case = Case::draw(seed);
+        for corosync in [&[][..], &case.mixed] {
+            let Some(ours) = case.loss(corosync, case.length) else {
+                continue;
+            };
+            losses += 1;
+            let theirs = case.corosync();
+            let is_worse = |theirs: Loss| {
+                ours.after + case.spread() < theirs.after
+                    || ours.splits_others && !theirs.splits_others
+            };
+            if theirs.is_none_or(is_worse) {
+                let Case { fault, length, .. } = case;
+                let timers = case.conf.split('}').next().unwrap().replace('\n', " ");
+                worse.push(format!(
+                    "RINGWRIGHT_SEED={seed}: {fault:?} of node {} of {} for {length:?}, corosync on {corosync:?}: {ours:?}, corosync alone {theirs:?}; {timers}",
+                    case.victim, case.nodes
+                ));
+            }
+        }
+    }
+    println!(
+        "{count} faults on two rings each, {losses} losses, {} worse",
+        worse.len()
+    );
+    assert!(worse.is_empty(), "{}", worse.join("\n"));
+}
+
+fn modes(c: &Cluster, nodes: &[u32]) -> Vec<Mode> {
+    let mode = |&node: &u32| c.node(node).engine().ring().mode();
+    nodes.iter().map(mode).collect()
+}
+
+#[test]
+fn the_ring_is_patient_while_a_member_runs_corosync() {
+    let mut c = idle(settings(&conf(4, "transport: udpu"), &[3], 1));
+    let patient = Mode::Patient(NodeId(3), Cause::Corosync);
+    assert_eq!(modes(&c, &[1, 2, 4]), [patient; 3]);
+    c.leave(3).until_ring_of(&[1, 2, 4]);
+    assert_eq!(modes(&c, &[1, 2, 4]), [Mode::Fast; 3]);
+    // Another node is cut off just as corosync calls again.
+    let rings = c.rings(1).len();
+    c.start(3, Store::Kept);
+    let is_called = |c: &Step| c.node(NodeId(1)).unwrap().engine().ring().mode() == patient;
+    assert!(c.within(Duration::from_secs(5), is_called));
+    c.isolate(&[4]).pass(Duration::from_secs(3)).heal();
+    c.until_one_ring();
+    assert!(
+        c.rings(1)[rings..]
+            .iter()
+            .all(|ring| ring.members.len() == 4)
+    );
+}
+
+#[test]
+fn a_follower_on_one_member_makes_all_patient_until_it_has_gone() {
+    let mut c = idle(settings(&conf(3, "transport: knet"), &[], 1));
+    let rings = c.rings(1).len();
+    c.set_followed(2, true).pass(Duration::from_millis(5));
+    let patient = Mode::Patient(NodeId(2), Cause::Program);
+    assert_eq!(modes(&c, &[1, 2, 3]), [patient; 3]);
+    c.isolate(&[3]).pass(Duration::from_secs(7)).heal();
+    c.pass(Duration::from_secs(20));
+    assert!(
+        c.rings(1)[rings..]
+            .iter()
+            .all(|ring| ring.members.len() == 3)
+    );
+    c.set_followed(2, false).pass(Duration::from_millis(5));
+    assert_eq!(modes(&c, &[1, 2, 3]), [Mode::Fast; 3]);
+    assert!(c.crash(3).until_ring_of(&[1, 2]) < Duration::from_millis(350));
+}
+
+#[test]
+fn a_patient_ring_believes_a_members_own_word_at_once() {
+    let at_once = Duration::from_millis(500);
+    for transport in ["udpu", "knet"] {
+        let conf = conf(3, &format!("transport: {transport}\ntoken: 30000"));
+        let mut c = idle(settings(&conf, &[], 1));
+        assert!(c.leave(3).until_ring_of(&[1, 2]) < at_once);
+        c.start(3, Store::Kept).until_one_ring();
+        c.crash(2)
+            .pass(Duration::from_secs(5))
+            .start(2, Store::Kept);
+        let took = c.until_one_ring();
+        assert!(took < at_once, "{transport}: {took:?}");
+    }
+}

@@ -1,0 +1,122 @@
+//! A slow network, disk or processor costs no healthy node its place, even in a fast ring.
+
+use std::time::Duration;
+
+use ringwright_sims::script::{Link, Store};
+use ringwright_sims::{Cluster, Rng, Settings};
+
+use crate::patience::{conf, settings};
+
+const fn ms(millis: u64) -> Duration {
+    Duration::from_millis(millis)
+}
+
+/// Returns a link that takes this long, give or take a tenth.
+pub(crate) fn distant(one_way: Duration) -> Link {
+    Link {
+        delay: one_way * 9 / 10,
+        jitter: one_way / 5,
+        ..Link::default()
+    }
+}
+
+fn idle(settings: Settings) -> Cluster {
+    let mut c = Cluster::started(settings);
+    c.until_one_ring();
+    c.pass(Duration::from_secs(5));
+    c
+}
+
+/// Asserts that each ring of node 1 since the first `rings` has these many members at least.
+fn assert_kept(c: &Cluster, rings: usize, members: usize) {
+    let sizes: Vec<_> = c.rings(1)[rings..]
+        .iter()
+        .map(|it| it.members.len())
+        .collect();
+    assert!(sizes.iter().all(|size| *size >= members), "{sizes:?}");
+}
+
+#[test]
+fn a_ring_forms_and_stays_however_long_a_rotation_takes() {
+    for transport in ["udpu", "knet"] {
+        for (nodes, one_way, token) in [(3, 150, 3000), (8, 130, 1000), (16, 150, 1000)] {
+            let totem = format!("transport: {transport}\ntoken: {token}\nfailure_detection: fast");
+            let mut c = Cluster::not_started(settings(&conf(nodes, &totem), &[], 3));
+            let all: Vec<u32> = (1..=nodes).collect();
+            c.link(&all, &all, distant(ms(one_way)));
+            for &node in &all {
+                c.start(node, Store::Lost);
+            }
+            c.until_one_ring();
+            let rings = c.rings(1).len();
+            c.pass(Duration::from_mins(3));
+            assert_eq!(c.rings(1).len(), rings, "{nodes} nodes on {transport}");
+            c.crash(nodes).until_ring_of(&all[..all.len() - 1]);
+            assert_kept(&c, rings, all.len() - 1);
+        }
+    }
+}
+
+#[test]
+fn no_ring_waits_for_slow_disks() {
+    let sync_time = Duration::from_secs(2);
+    let mut c = idle(Settings {
+        sync_time,
+        ..Settings::new(8, 1)
+    });
+    let rings = c.rings(1).len();
+    // More rings than one reservation holds.
+    for _ in 0..80 {
+        assert!(c.isolate(&[8]).until_ring_of(&[1, 2, 3, 4, 5, 6, 7]) < ms(500));
+        c.until_ring_of(&[8]);
+        assert!(c.heal().until_one_ring() < ms(500));
+        c.pass(Duration::from_mins(2));
+    }
+    // A restarted node is beyond what the others have stored. They go on until they have caught up.
+    c.crash(8).until_ring_of(&[1, 2, 3, 4, 5, 6, 7]);
+    c.start(8, Store::Kept).pass(sync_time / 3);
+    let message = c.multicast(1, 100);
+    assert!(c.pass(ms(10)).delivered(2).contains(&message));
+    assert!(c.until_one_ring() < sync_time * 2);
+    assert_kept(&c, rings, 7);
+}
+
+#[test]
+fn a_queue_on_the_way_to_a_host_changes_no_ring() {
+    for (transport, nodes) in [("udpu", 3), ("knet", 3), ("knet", 8)] {
+        for victim in 1..=3 {
+            let conf = conf(nodes, &format!("transport: {transport}"));
+            let mut c = idle(settings(&conf, &[], victim.into()));
+            let (rings, all) = (c.rings(1).len(), (1..=nodes).collect::<Vec<_>>());
+            for pause in [0, 30, 60] {
+                c.link(&all, &[victim], distant(ms(400))).pass(ms(2000));
+                c.heal().pass(Duration::from_mins(2) + ms(pause));
+            }
+            assert_eq!(c.rings(1).len(), rings, "{victim} of {nodes}, {transport}");
+        }
+    }
+}
+
+/// After a kill, all processes have to run at once, and each waits for the processor again and again.
+#[test]
+fn a_busy_machine_loses_only_the_killed_node() {
+    for seed in 0..3 {
+        let (mut c, mut rng) = (idle(Settings::new(32, seed)), Rng::new(seed));
+        let (rings, all) = (c.rings(1).len(), (1..=31).collect::<Vec<_>>());
+        for turn in 0..100 {
+            if turn == 20 {
+                c.crash(32);
+            }
+            let waiting: Vec<u32> = all.iter().copied().filter(|_| rng.chance(600)).collect();
+            for &node in &waiting {
+                c.freeze(node);
+            }
+            c.pass(rng.duration(ms(200)));
+            for &node in &waiting {
+                c.resume(node);
+            }
+        }
+        c.until_ring_of(&all);
+        assert_kept(&c, rings, 31);
+    }
+}
