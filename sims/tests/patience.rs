@@ -57,6 +57,9 @@ const FAULTS: [Fault; 8] = {
     [Pause, Stall, Cut, Deaf, Mute, Unplug, Delay, Kill]
 };
 
+/// A fault counts against ringwright if it costs corosync less in each of this many runs.
+const COROSYNC_RUNS: u32 = 24;
+
 /// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
 #[derive(Clone, Copy, Debug)]
 struct Loss {
@@ -65,7 +68,7 @@ struct Loss {
 }
 
 /// A fault of one node in a cluster.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Case {
     seed: u64,
     nodes: u32,
@@ -159,12 +162,26 @@ impl Case {
         })
     }
 
-    /// Returns what the fault costs a ring of corosync at worst.
-    fn corosync(&self) -> Option<Loss> {
+    /// Returns what the fault costs rings of corosync: first if it is longer by the spread, then at other moments and with other
+    /// lengths up to that. A shorter delay counts too: with a longer one, corosync may form no ring at all, and so report no loss.
+    fn corosync(&self) -> impl Iterator<Item = Loss> {
         let all: Vec<u32> = (1..=self.nodes).collect();
-        // With a longer delay, corosync may form no ring at all, and so report no loss.
-        self.loss(&all, self.length + self.spread())
-            .or_else(|| self.loss(&all, self.length))
+        let hold = settings(&self.conf, &[], 0).timing.hold();
+        let (mut rng, mut case) = (Rng::new(!self.seed), self.clone());
+        let longest = self.length + self.spread();
+        let shorter_max = match self.fault {
+            Fault::Delay => longest / 2,
+            _ => self.spread(),
+        };
+        let mut length = longest;
+        (0..COROSYNC_RUNS).filter_map(move |_| {
+            let loss = case.loss(&all, length);
+            (case.phase, length) = (
+                rng.duration(hold),
+                longest.saturating_sub(rng.duration(shorter_max)),
+            );
+            loss
+        })
     }
 
     /// corosync's verdict on the same fault varies with the place of its idle token, its repetitions of it, and its pings on knet.
@@ -190,12 +207,12 @@ fn no_fault_costs_a_patient_ring_more_than_corosync() {
                 continue;
             };
             losses += 1;
-            let theirs = case.corosync();
             let is_worse = |theirs: Loss| {
                 ours.after + case.spread() < theirs.after
                     || ours.splits_others && !theirs.splits_others
             };
-            if theirs.is_none_or(is_worse) {
+            if case.corosync().all(is_worse) {
+                let theirs = case.corosync().next();
                 let Case { fault, length, .. } = case;
                 let timers = case.conf.split('}').next().unwrap().replace('\n', " ");
                 worse.push(format!(
