@@ -1,4 +1,4 @@
-//! What somebody without the key can do: replay and damage datagrams, and report closed ports.
+//! A stranger without the key replays and damages datagrams, and reports closed ports.
 
 use ringwright_knet::{Cause, Event, Input};
 use ringwright_totem::{NodeId, Target};

@@ -83,9 +83,9 @@ pub(crate) enum Header {
 pub(crate) enum Key {
     Ipv4,
     Ipv6,
-    /// What [`Expression::Mark`] loads.
+    /// The value that [`Expression::Mark`] loads.
     Mark,
-    /// What [`Expression::Protocols`] loads.
+    /// The value that [`Expression::Protocols`] loads.
     Protocols,
 }
 

@@ -21,8 +21,9 @@ pub(super) struct LeaseLength {
     pub(super) lengths: Lengths,
     pub(super) conditions: Conditions,
     pub(super) in_force: Duration,
-    /// What was last said, and when the ring delivered it here; `None` while it is on its way.
+    /// The terms that this node stated last.
     pub(super) terms: LeaseTerms,
+    /// The time at which the ring delivered them here; `None` while they are on their way.
     delivered: Option<Instant>,
 }
 

@@ -32,7 +32,7 @@ pub(super) struct Knocks {
 struct Silence {
     first_ping: Instant,
     last_ping: Instant,
-    /// Whether the host has answered; `None` until it is asked.
+    /// The flag becomes true when the host answers; `None` until it is asked.
     is_up: Option<Arc<AtomicBool>>,
 }
 

@@ -34,7 +34,7 @@ const TICK: Duration = Duration::from_millis(10);
 /// delay, and a margin.
 pub(super) const LINGER: Duration = Duration::from_secs(4);
 
-/// What belongs in the tables.
+/// The contents that the tables should have.
 struct Filter {
     /// The words of the ticket that revokes this host's leases.
     words: Option<Words>,

@@ -29,7 +29,7 @@ pub(super) const ECHO_CODE: u8 = b'r';
 /// Time to wait for an answer before the host is asked again. It doubles up to the second value; a late answer still counts.
 const AGAIN: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(160)];
 
-/// What stands for a ticket in requests, answers and rules. No word reveals another, of this ticket or any other.
+/// These words stand for a ticket in requests, answers and rules. No word reveals another, of this ticket or any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Words {
     /// Names the ticket in the packet filter; never zero.
@@ -37,7 +37,7 @@ pub(crate) struct Words {
     /// The target MAC of a probe, and the target address of its answer, which is never unspecified.
     pub(super) probe: [u8; 6],
     pub(super) probe_proof: [u8; 4],
-    /// What follows the header of an echo request, and of its answer.
+    /// The data after the header of an echo request, and of its answer.
     pub(super) echo: [u8; 16],
     pub(super) echo_proof: [u8; 16],
 }
