@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_node::ring::{Cause, Mode};
-use ringwright_node::{Event, NodeId};
+use ringwright_node::ring::GatherReason::JoinInRecovery;
+use ringwright_node::ring::{self, Cause, Mode, PhaseName};
+use ringwright_node::{Event, Instant, NodeId};
 use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Cluster, Implementation, RecordKind, Rng, Settings, Setup, Step, World};
+use ringwright_sims::{
+    Cluster, Implementation, Record, RecordKind, Rng, Settings, Setup, Step, World,
+};
 
 /// Returns corosync.conf for nodes 1 to `nodes`, with these lines in its section `totem`.
 pub(crate) fn conf(nodes: u32, totem: &str) -> String {
@@ -59,6 +62,10 @@ const FAULTS: [Fault; 8] = {
 
 /// A fault counts against ringwright if it costs corosync less in each of this many runs.
 const COROSYNC_RUNS: u32 = 24;
+
+/// Faults after which healthy nodes once lost each other. In the first three a slow node calls while a ring is being installed. In
+/// the others a node returns, and declares a member failed that it doesn't hear yet.
+const HARD_SEEDS: [u64; 6] = [1019, 1344, 4409, 4158, 4268, 8709];
 
 /// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
 #[derive(Clone, Copy, Debug)]
@@ -117,10 +124,13 @@ impl Case {
         }
     }
 
-    /// Returns what a fault of this length costs; `None` if no node reports the loss of another.
+    /// Returns what a fault of this length costs; `None` if no node reports the loss of another. A delay can keep corosync from
+    /// forming any ring while it lasts. That keeps no node, and counts as the loss of the slow one after `token` and `consensus`.
     fn loss(&self, corosync: &[u32], length: Duration) -> Option<Loss> {
         let settings = settings(&self.conf, corosync, self.seed);
         let outage = settings.timing.token() + settings.timing.consensus();
+        let mut standstill = None;
+        let earliest = outage.saturating_sub(settings.timing.hold());
         let (mut c, victim) = (idle(settings), [self.victim]);
         let others: Vec<u32> = (1..=self.nodes).filter(|&it| it != self.victim).collect();
         let began = c.pass(self.phase).now();
@@ -138,47 +148,70 @@ impl Case {
                     delay: length,
                     ..Link::default()
                 };
+                let rings = c.rings(others[0]).len();
                 c.link(&others, &victim, link.clone())
                     .link(&victim, &others, link)
-                    .pass(outage * 2)
+                    .pass(outage * 2);
+                let has_ring = c.rings(others[0]).len() > rings
+                    || c.node(others[0]).engine().ring().phase() == PhaseName::Operational;
+                let is_corosync = corosync.len() > others.len();
+                standstill = (is_corosync && !has_ring).then_some(Loss {
+                    after: earliest,
+                    splits_others: false,
+                });
+                &mut c
             }
         };
         c.pass(length).heal().resume(self.victim);
         c.apply(&Verb::Up(NodeId(self.victim))).pass(outage * 2);
         let history = c.world().history();
-        let losses = history.records[records..].iter().filter_map(|record| {
-            let RecordKind::Event(Event::Transitional(it)) = &record.kind else {
-                return None;
-            };
-            let is_healthy = |node: &NodeId| node.0 != self.victim;
-            (!it.left.is_empty()).then(|| Loss {
-                after: record.at.since(began),
-                splits_others: is_healthy(&record.life.node) && it.left.iter().any(is_healthy),
-            })
-        });
+        let losses = self.losses(&history.records[records..], began, corosync);
+        let losses = standstill.into_iter().chain(losses);
         losses.reduce(|first, next| Loss {
             splits_others: first.splits_others || next.splits_others,
             ..first
         })
     }
 
+    /// Returns each report of a loss. corosync gives up a new ring that another corosync has just installed and left again for an
+    /// outsider's JOIN. The healthy nodes then lose each other, whoever else is on the ring, so that doesn't count in a mixed one.
+    fn losses(&self, records: &[Record], began: Instant, corosync: &[u32]) -> Vec<Loss> {
+        let is_healthy = |node: &NodeId| node.0 != self.victim;
+        let is_mixed = corosync.len() < self.nodes as usize;
+        let (mut losses, mut first_to_give_up) = (Vec::new(), None);
+        for record in records {
+            let node = record.life.node;
+            match &record.kind {
+                RecordKind::Event(Event::Ring(ring::Event::Gather(JoinInRecovery))) => {
+                    first_to_give_up = first_to_give_up.or(Some(node).filter(is_healthy));
+                }
+                RecordKind::Event(Event::Transitional(it)) if !it.left.is_empty() => {
+                    let is_race = first_to_give_up.is_some_and(|it| corosync.contains(&it.0));
+                    let splits = is_healthy(&node) && it.left.iter().any(is_healthy);
+                    losses.push(Loss {
+                        after: record.at.since(began),
+                        splits_others: splits && !(is_mixed && is_race),
+                    });
+                }
+                _ => {}
+            }
+        }
+        losses
+    }
+
     /// Returns what the fault costs rings of corosync: first if it is longer by the spread, then at other moments and with other
-    /// lengths up to that. A shorter delay counts too: with a longer one, corosync may form no ring at all, and so report no loss.
+    /// lengths within the spread.
     fn corosync(&self) -> impl Iterator<Item = Loss> {
         let all: Vec<u32> = (1..=self.nodes).collect();
         let hold = settings(&self.conf, &[], 0).timing.hold();
         let (mut rng, mut case) = (Rng::new(!self.seed), self.clone());
         let longest = self.length + self.spread();
-        let shorter_max = match self.fault {
-            Fault::Delay => longest / 2,
-            _ => self.spread(),
-        };
         let mut length = longest;
         (0..COROSYNC_RUNS).filter_map(move |_| {
             let loss = case.loss(&all, length);
             (case.phase, length) = (
                 rng.duration(hold),
-                longest.saturating_sub(rng.duration(shorter_max)),
+                longest.saturating_sub(rng.duration(self.spread() * 2)),
             );
             loss
         })
@@ -197,10 +230,13 @@ impl Case {
 #[test]
 fn no_fault_costs_a_patient_ring_more_than_corosync() {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
-    let first = number("RINGWRIGHT_SEED");
-    let count = first.map_or(number("RINGWRIGHT_SCHEDULES").unwrap_or(60), |_| 1);
+    let seeds: Vec<u64> = match (number("RINGWRIGHT_SEED"), number("RINGWRIGHT_SCHEDULES")) {
+        (Some(seed), _) => vec![seed],
+        (None, Some(count)) => (0..count).collect(),
+        (None, None) => (0..55).chain(HARD_SEEDS).collect(),
+    };
     let (mut worse, mut losses) = (Vec::new(), 0);
-    for seed in (first.unwrap_or(0)..).take(usize::try_from(count).unwrap()) {
+    for &seed in &seeds {
         let case = Case::draw(seed);
         for corosync in [&[][..], &case.mixed] {
             let Some(ours) = case.loss(corosync, case.length) else {
@@ -223,7 +259,8 @@ fn no_fault_costs_a_patient_ring_more_than_corosync() {
         }
     }
     println!(
-        "{count} faults on two rings each, {losses} losses, {} worse",
+        "{} faults on two rings each, {losses} losses, {} worse",
+        seeds.len(),
         worse.len()
     );
     assert!(worse.is_empty(), "{}", worse.join("\n"));

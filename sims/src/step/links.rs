@@ -123,6 +123,9 @@ impl Step {
                 Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
                 Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
                 Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
+                Output::Event(ringwright_knet::Event::LinkUp { node, .. }) => {
+                    inputs.push(hint(LinkHint::ProcessUp(node)));
+                }
                 Output::Event(_) => {}
             }
         }

@@ -10,7 +10,6 @@ use super::commit::Hop;
 use super::context::Context;
 use super::event::Event;
 use super::flow::Flow;
-use super::mode::Stance;
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
@@ -116,7 +115,7 @@ impl Circulation {
         self.last_seq = Seq(token.seq);
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
         // A simulated corosync stands for one whose programs keep sending, and so keep the token moving while a message is missing.
-        let is_driven = self.aru_unchanged > idle && cx.stance() == Stance::COROSYNC;
+        let is_driven = self.aru_unchanged > idle && cx.is_corosync();
         self.held = self.seq_unchanged >= idle && !wanted && !is_driven;
 
         let warning = cx.timing.token * cx.timing.token_warning / 100;
@@ -247,7 +246,7 @@ impl Circulation {
     /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle waits no longer.
     fn has_missed_for_too_long(&self, cx: &Context) -> bool {
         let is_counted = self.aru_unchanged > cx.timing.fail_recv_const;
-        if cx.stance() == Stance::COROSYNC {
+        if cx.is_corosync() {
             return is_counted;
         }
         let is_late = cx.now.since(self.aru_since) > cx.timing.token + cx.timing.consensus;
@@ -426,8 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_message_is_awaited_as_long_as_a_silent_node_and_patiently_no_shorter_than_by_corosync()
-     {
+    fn a_late_message_is_awaited_as_long_as_a_silent_node() {
         let keys = TimingKeys {
             failure_detection: FailureDetection::Patient,
             ..TimingKeys::default()

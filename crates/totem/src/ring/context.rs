@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::arrivals::Arrivals;
 use super::event::Event;
 use super::lists::{self, Lists};
 use super::mode::{Cause, Mode, Stance, Stances};
@@ -80,6 +81,7 @@ pub(super) struct Context {
     pub(super) timers: Timers,
     pub(super) suspicions: Suspicions,
     pub(super) outsiders: Outsiders,
+    pub(super) arrivals: Arrivals,
     pub(super) pace: Pace,
     #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) pings: Pings,
@@ -155,6 +157,7 @@ impl Context {
             timers: Timers::default(),
             suspicions: Suspicions::default(),
             outsiders: Outsiders::default(),
+            arrivals: Arrivals::default(),
             pace: Pace::default(),
             pings: Pings::default(),
             stats: Stats::default(),

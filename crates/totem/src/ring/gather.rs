@@ -8,7 +8,6 @@ use super::Phase;
 use super::commit::Commit;
 use super::context::Context;
 use super::event::{Event, GatherReason};
-use super::mode::Stance;
 use super::sequence::LEAP_MAX;
 use super::timers::Timer;
 use crate::wire::{self, CommitEntry, Header, Join};
@@ -77,6 +76,7 @@ impl Gather {
         } else {
             self.note_first_answer(cx, join.system_from);
             self.heard.insert(join.system_from);
+            cx.arrivals.on_join(join.system_from, cx.now);
             self.failed_by
                 .insert(join.system_from, join.failed_list.clone());
             if !join
@@ -94,15 +94,14 @@ impl Gather {
             self.await_suspects(cx);
             return self.commit_if_agreed(cx);
         }
-        let news = learn(cx, join) | self.confirm_failed(cx, join);
+        let news = learn(cx, join) | self.confirm_failed(cx, join) | self.settle_dispute(cx, join);
         news.then(|| self.enter_again(cx, join))
     }
 
     /// If this node has long heard nobody, it was the one that was away.
     fn note_first_answer(&self, cx: &mut Context, from: NodeId) {
         let is_first = from != cx.me && !self.has_heard_others(cx);
-        let usual = cx.timing.join.max(cx.pace.delay(cx.now)) * 4;
-        if is_first && cx.now > self.began + usual {
+        if is_first && cx.now > self.began + cx.usual_answer() {
             cx.returned = Some(cx.now);
         }
     }
@@ -111,12 +110,17 @@ impl Gather {
         self.heard.iter().any(|node| *node != cx.me)
     }
 
-    /// After an outage of this node its links come back one by one, those to libknet only after about `consensus`. Returns until when
-    /// it waits for them: declaring a member failed would make those that hear this node exclude that member, too.
+    /// After an outage links come back one by one, and libknet uses its end only after about `consensus`. Returns until when this
+    /// node waits for them: declaring a member failed would make those that hear this node exclude that member, too.
     fn awaits_links(&self, cx: &Context) -> Option<Instant> {
-        let until = cx.returned? + cx.timing.consensus * 2;
-        let is_ours = cx.stance() != Stance::COROSYNC;
-        (is_ours && self.has_heard_others(cx) && cx.now < until).then_some(until)
+        let members = cx.installed.members.iter();
+        let slow =
+            members.filter(|node| cx.stances.is_corosync(**node) && cx.lists.is_candidate(**node));
+        let linked = slow.filter_map(|node| cx.arrivals.linked(*node)).max();
+        // A link that keeps coming up doesn't prolong the wait.
+        let linked = linked.map(|at| at.min(self.began + cx.timing.consensus));
+        let until = cx.returned.max(linked)? + cx.timing.consensus * 2;
+        (!cx.is_corosync() && self.has_heard_others(cx) && cx.now < until).then_some(until)
     }
 
     /// Begins again after a JOIN has changed our lists. If it only excludes silent nodes, its sender has already agreed to the new
@@ -147,6 +151,30 @@ impl Gather {
             }
         }
         news
+    }
+
+    /// Decides between a member that was away and those that it has declared failed, although they were here: it is left out if
+    /// they still answer, and believed if they don't.
+    fn settle_dispute(&self, cx: &mut Context, join: &Join) -> bool {
+        let from = join.system_from;
+        let is_voter = cx.installed.members.contains(&from) && cx.lists.is_candidate(from);
+        if !is_voter || join.is_leave() || !is_current(cx, join) {
+            return false;
+        }
+        let mut disputed = join.failed_list.clone();
+        disputed.retain(|&node| cx.lists.is_candidate(node) && outranks(cx, node, from));
+        let is_recent = |at: Instant| cx.now < at + cx.usual_answer();
+        let mut answers = disputed.iter().filter_map(|&node| cx.arrivals.last(node));
+        if answers.any(is_recent) {
+            return cx.fail(from);
+        }
+        if is_recent(self.began) {
+            return false;
+        }
+        for &node in &disputed {
+            cx.fail(node);
+        }
+        !disputed.is_empty()
     }
 
     /// Resolves a deadlock: all live nodes have answered, but their lists still differ because they declared each other failed at
@@ -355,7 +383,7 @@ impl Gather {
 /// Three deviations from corosync ensure that this terminates. Failed lists sent before the last ring are ignored, and so are
 /// those of nodes that were not on our ring; consensus decides. Just after we installed a ring or reinstated a node, until
 /// `ignore_failures_until`, all are ignored, since their senders may not know our current state yet. They repeat their JOIN
-/// if it still applies.
+/// if it still applies. A fourth protects healthy members; see [`outranks`].
 pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
     let from = join.system_from;
     let accused = join.failed_list.contains(&cx.me);
@@ -371,9 +399,7 @@ pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
             news = true;
         }
     }
-    // Sent before the ring that we shared, so it was delayed, usually while resolving a neighbour's address.
-    let is_old = cx.installed.members.contains(&from) && join.ring_seq < cx.installed.ring_id.seq;
-    if (cx.now < cx.ignore_failures_until || is_old) && !join.is_leave() {
+    if !is_current(cx, join) && !join.is_leave() {
         return news;
     }
     if accused {
@@ -381,13 +407,29 @@ pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
         news |= cx.fail(from);
     } else if cx.installed.members.contains(&from) {
         for &node in &join.failed_list {
-            news |= cx.fail(node);
+            news |= !outranks(cx, node, from) && cx.fail(node);
         }
     }
     if let (true, Some(&leaver)) = (join.is_leave(), join.failed_list.last()) {
         cx.event(Event::Left(leaver));
     }
     news
+}
+
+/// Returns false if the failed list of this JOIN may be outdated.
+fn is_current(cx: &Context, join: &Join) -> bool {
+    // Sent before the ring that we shared, so it was delayed, usually while resolving a neighbour's address.
+    let is_old = cx.installed.members.contains(&join.system_from)
+        && join.ring_seq < cx.installed.ring_id.seq;
+    !is_old && cx.now >= cx.ignore_failures_until
+}
+
+/// Returns true if the word of `accuser` alone doesn't exclude `node`, a member that answered long before it.
+fn outranks(cx: &Context, node: NodeId, accuser: NodeId) -> bool {
+    !cx.is_corosync()
+        && node != cx.me
+        && cx.installed.members.contains(&node)
+        && cx.arrivals.precedes(node, accuser, cx.usual_answer())
 }
 
 pub(super) fn repeat_join(cx: &mut Context) {
@@ -397,7 +439,7 @@ pub(super) fn repeat_join(cx: &mut Context) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{Output, Ring, RingConfig, Source};
+    use super::super::{Cause, Output, Ring, RingConfig, Source};
     use super::*;
     use crate::wire::{Frame, Writer};
 
@@ -489,6 +531,22 @@ mod tests {
             node.hears(1, &[(2, ids([]))]) == Some(ids([1, 2]))
         });
         assert!(has_proposed);
+    }
+
+    #[test]
+    fn member_that_was_away_only_excludes_those_that_no_longer_answer() {
+        let accuses = (3, ids([2]));
+        for (joins, failed) in [
+            (&[(2, ids([])), accuses.clone()][..], ids([3])),
+            (&[accuses], ids([2])),
+        ] {
+            let mut node = Node::new();
+            node.ring.cx.installed.members = ids([1, 2, 3]);
+            node.ring.set_need(node.now, Some(Cause::Program));
+            assert_eq!(node.hears(1000, &[(2, ids([]))]), None);
+            node.hears(250, joins);
+            assert_eq!(node.ring.cx.lists.failed(), failed);
+        }
     }
 
     #[test]

@@ -24,7 +24,10 @@ impl Ring {
             LinkHint::Restarted(node) => self.on_restarted(node),
             LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
             LinkHint::HostUp(node) => self.cx.pings.on_answer(node, now),
-            LinkHint::ProcessUp(node) => self.cx.outsiders.on_message(node, now),
+            LinkHint::ProcessUp(node) => {
+                self.cx.outsiders.on_message(node, now);
+                self.cx.arrivals.on_link(node, now);
+            }
             LinkHint::Relayed(node) => self.cx.pings.on_alive(node, now),
             LinkHint::PortUnreachable(_) | LinkHint::ProcessGone(_) | LinkHint::LinkDown => {}
         }

@@ -24,6 +24,11 @@ impl Context {
         }
     }
 
+    /// Returns true if this ring stands in for corosync, as in simulations.
+    pub(super) fn is_corosync(&self) -> bool {
+        self.stance() == Stance::COROSYNC
+    }
+
     /// Records what a node says about the mode.
     pub(super) fn note_stance(&mut self, node: NodeId, stance: Stance) {
         if self.stances.set(node, stance) {
@@ -85,6 +90,11 @@ impl Context {
     pub(super) fn reinstate_after(&self) -> Option<Duration> {
         let wait = self.stretched(self.configured.suspect_timeout()?);
         Some((wait * 3 / 2).min(self.timing.consensus / 4))
+    }
+
+    /// Returns the time within which a node that is up and connected answers a JOIN.
+    pub(super) fn usual_answer(&self) -> Duration {
+        self.timing.join.max(self.pace.delay(self.now)) * 4
     }
 
     /// Returns the time for answers to JOINs, given the time on a small, fast and quiet ring.

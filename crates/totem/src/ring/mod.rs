@@ -13,6 +13,7 @@
 //! internally. Source: Amir et al., "The Totem single-ring ordering and membership protocol", with corosync's additions (token
 //! hold, LEAVE, the failed-to-receive rule).
 
+mod arrivals;
 mod circulation;
 mod commit;
 mod config;
@@ -531,10 +532,12 @@ impl Ring {
             return;
         }
         self.cx.outsiders.on_join(from, self.cx.now);
-        match &self.phase {
-            Phase::Operational(_) => {
-                self.cx.lists.add_proc(from);
-                self.gather(operational);
+        match &mut self.phase {
+            Phase::Operational(phase) => {
+                if !phase.puts_off(&self.cx, from) {
+                    self.cx.lists.add_proc(from);
+                    self.gather(operational);
+                }
             }
             Phase::Gather(_) if !self.cx.lists.is_proc(from) => {
                 self.cx.lists.add_proc(from);
@@ -587,7 +590,7 @@ impl Ring {
         self.cx.note_join(join);
         let next = match &mut self.phase {
             Phase::Gather(phase) => phase.on_join(&mut self.cx, join),
-            Phase::Operational(_) => operational::on_join(&mut self.cx, join),
+            Phase::Operational(phase) => phase.on_join(&mut self.cx, join),
             Phase::Commit(phase) => phase.on_join(&mut self.cx, join),
             Phase::Recovery(phase) => phase.on_join(&mut self.cx, join),
         };

@@ -1,9 +1,11 @@
 //! Operational phase: messages are ordered and delivered.
 
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
+use super::arrivals::Arrivals;
 use super::circulation::{Circulation, FailedToReceive};
 use super::context::{Context, Installed, stored};
 use super::event::{Event, GatherReason};
@@ -15,10 +17,16 @@ use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
 use crate::wire::{Frame, Header, Join, MCAST_HEADER_LEN, MergeDetect, NORMAL, Token};
 
+/// All members have installed a ring once its token has returned this often to one that has.
+const VISITS_TO_INSTALL: u32 = 2;
+
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Operational {
     pub(super) circulation: Circulation,
+    /// Token visits until all members have installed this ring, and the outsiders that have called meanwhile.
+    visits_left: u32,
+    callers: BTreeSet<NodeId>,
 }
 
 impl Operational {
@@ -64,6 +72,7 @@ impl Operational {
             cx.event(Event::Apart(node));
         }
         cx.lists.reset(&members);
+        cx.arrivals = Arrivals::default();
         cx.ignore_failures_until = cx.now + cx.timing.join;
         (cx.reinstatements, cx.failed_attempts) = (0, 0);
         cx.stances.on_ring(&members);
@@ -76,8 +85,11 @@ impl Operational {
         };
         cx.review_mode();
         cx.ping_new_ring(&joined);
+        let waits = cx.installed.members.len() > 1 && !cx.is_corosync();
         Self {
             circulation: core::mem::take(&mut recovery.circulation),
+            visits_left: if waits { VISITS_TO_INSTALL } else { 0 },
+            callers: BTreeSet::new(),
         }
     }
 
@@ -95,10 +107,50 @@ impl Operational {
                 self.circulation.forward(cx, token);
                 cx.advance_token(behind);
                 deliver(cx);
-                None
+                self.visits_left = self.visits_left.saturating_sub(1);
+                self.admit_callers(cx)
             }
             Err(FailedToReceive) => Some(fail_to_receive(cx)),
         }
+    }
+
+    /// Returns true if an outsider has to wait until all members have installed this ring. Those that haven't would enter the
+    /// next one from another ring than the rest, and each side would report the other as lost.
+    pub(super) fn puts_off(&mut self, cx: &Context, node: NodeId) -> bool {
+        let waits = self.visits_left > 0 && !cx.installed.members.contains(&node);
+        if waits {
+            self.callers.insert(node);
+        }
+        waits
+    }
+
+    fn admit_callers(&mut self, cx: &mut Context) -> Option<Phase> {
+        if self.visits_left > 0 || self.callers.is_empty() {
+            return None;
+        }
+        for node in core::mem::take(&mut self.callers) {
+            cx.lists.add_proc(node);
+        }
+        Some(Phase::Gather(Gather::enter(cx, GatherReason::Join)))
+    }
+
+    pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
+        let from = join.system_from;
+        let known_before = cx.installed.members.contains(&from) && join.ring_seq < cx.ring_id.seq;
+        if known_before || join.failed_list.contains(&cx.me) {
+            return None;
+        }
+        if join.is_leave() {
+            self.callers.remove(&from);
+        } else if self.puts_off(cx, from) {
+            return None;
+        }
+        let reason = if gather::learn(cx, join) {
+            GatherReason::Join
+        } else {
+            GatherReason::JoinWhileOperational
+        };
+        Some(Phase::Gather(Gather::enter(cx, reason)))
     }
 
     fn visit(
@@ -180,21 +232,6 @@ pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
     cx.failed_to_receive = true;
     cx.lists.add_failed(cx.me);
     Phase::Gather(Gather::enter(cx, GatherReason::FailedToReceive))
-}
-
-pub(super) fn on_join(cx: &mut Context, join: &Join) -> Option<Phase> {
-    let known_before =
-        cx.installed.members.contains(&join.system_from) && join.ring_seq < cx.ring_id.seq;
-    if known_before || join.failed_list.contains(&cx.me) {
-        return None;
-    }
-    let news = gather::learn(cx, join);
-    let reason = if news {
-        GatherReason::Join
-    } else {
-        GatherReason::JoinWhileOperational
-    };
-    Some(Phase::Gather(Gather::enter(cx, reason)))
 }
 
 /// Announces this ring to other rings, if this node is the representative.

@@ -132,6 +132,7 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::NodeId;
 
     #[test]
     fn only_repeated_pauses_are_usual() {
@@ -144,7 +145,6 @@ mod tests {
         pace.note_lateness(now + pause * 5, pause);
         assert_eq!(pace.usual_delay(now + pause * 5), pause);
     }
-    use crate::NodeId;
 
     const TOKEN: Duration = Duration::from_secs(5);
 

@@ -14,7 +14,7 @@ use super::operational::{self, Operational};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, Window};
-use super::{Phase, Source};
+use super::{Phase, Source, Visits};
 use crate::NodeId;
 use crate::wire::{self, CommitEntry, ENCAPSULATED, Frame, Join, Mcast, Token, Writer};
 
@@ -184,8 +184,21 @@ impl Recovery {
         }
     }
 
+    /// Returns true if other members may have installed the ring, and the token with which this node does so should be on its way.
+    /// A JOIN of theirs may overtake it, and is repeated.
+    fn awaits_last_token(&self, cx: &Context) -> bool {
+        let is_due = |visits: Visits| {
+            let rotation = visits
+                .accepted
+                .since(visits.previous.unwrap_or(visits.accepted));
+            cx.now < visits.accepted + cx.timing.join.max(rotation * 2)
+        };
+        !cx.is_corosync() && self.retrans_flg_clear >= 3 && cx.visits.is_some_and(is_due)
+    }
+
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        concerns(cx, &self.members, join).then(|| {
+        let gives_up = join.is_leave() || !self.awaits_last_token(cx);
+        (gives_up && concerns(cx, &self.members, join)).then(|| {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);

@@ -1,0 +1,45 @@
+//! The order in which nodes have answered since the last ring.
+//!
+//! A member that was away hears the others again one by one, and may declare those failed that it doesn't hear yet. If it and such
+//! a member can't be on one ring, the one that was there all along stays.
+
+use alloc::collections::BTreeMap;
+use core::time::Duration;
+
+use crate::{Instant, NodeId};
+
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Arrivals {
+    /// The times of each node's first and last JOIN.
+    joins: BTreeMap<NodeId, (Instant, Instant)>,
+    /// When a link to each node last came up.
+    links: BTreeMap<NodeId, Instant>,
+}
+
+impl Arrivals {
+    pub(super) fn on_join(&mut self, node: NodeId, now: Instant) {
+        self.joins.entry(node).or_insert((now, now)).1 = now;
+    }
+
+    pub(super) fn on_link(&mut self, node: NodeId, now: Instant) {
+        self.links.insert(node, now);
+    }
+
+    /// Returns when a link to a node came up that has sent no JOIN since.
+    pub(super) fn linked(&self, node: NodeId) -> Option<Instant> {
+        let linked = self.links.get(&node).copied();
+        linked.filter(|_| self.last(node) < linked)
+    }
+
+    /// Returns true if `early` answered more than `margin` before `late` did.
+    pub(super) fn precedes(&self, early: NodeId, late: NodeId, margin: Duration) -> bool {
+        let times = self.joins.get(&early).zip(self.joins.get(&late));
+        times.is_some_and(|((early, _), (late, _))| *early + margin < *late)
+    }
+
+    /// Returns when a node last answered.
+    pub(super) fn last(&self, node: NodeId) -> Option<Instant> {
+        self.joins.get(&node).map(|(_, last)| *last)
+    }
+}
