@@ -42,7 +42,7 @@ impl AddressDependents {
             if is_leased.unwrap_or_else(|| agent.is_address() && !found.has_source(cib, primitive))
             {
                 found.leased.insert(primitive.attrs.id().to_string());
-            } else if !agent.is_device() && !agent.is_health_check() {
+            } else if agent.starts_something() {
                 found.has_services = true;
             }
         }

@@ -65,6 +65,7 @@ mod shared;
 mod status;
 mod stored_cib;
 mod storing;
+mod superseded;
 mod ticket;
 mod tickets;
 mod transition;
@@ -463,9 +464,10 @@ impl Manager {
         let (base, found) = (&self.shared.base, self.shared.base.dependents());
         // A deleted service runs until it is stopped.
         let is_service = |(id, it): (&String, &History)| {
-            let is_other =
-                it.agent.is_address() || it.agent.is_device() || it.agent.is_health_check();
-            !is_other && !found.leased.contains(base_id(id)) && it.may_hold()
+            !it.agent.is_address()
+                && it.agent.starts_something()
+                && !found.leased.contains(base_id(id))
+                && it.may_hold()
         };
         found.has_services
             || self.own.resources.iter().any(is_service)

@@ -537,6 +537,7 @@ impl Manager {
             view.in_flight
                 .extend(in_flight.map(|(attempt, begun)| ((*node, *attempt), begun.clone())));
         }
+        self.drop_superseded(&view.hellos);
         let lists: Vec<_> = view.hellos.values().map(|hello| &hello.listed).collect();
         self.shared.disambiguate_names(&names, &lists);
         self.list_unseen(&view);

@@ -352,11 +352,16 @@ impl Manager {
         self.local.drop_waiting();
         let held: Vec<_> = self.own.holdings().map(ToString::to_string).collect();
         for resource in held {
-            self.leases.release(&resource);
-            if let Some(stop) = self.local.last_action_as(&resource, Operation::Stop) {
-                let ended = self.local.push(stop);
-                self.emit(ended);
-            }
+            self.stop_unplanned(&resource);
+        }
+    }
+
+    /// Stops a resource outside any transition, and renews its lease no more.
+    pub(super) fn stop_unplanned(&mut self, resource: &str) {
+        self.leases.release(resource);
+        if let Some(stop) = self.local.last_action_as(resource, Operation::Stop) {
+            let ended = self.local.push(stop);
+            self.emit(ended);
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
         let why = match agent(cib, primitive) {
             Err(error) => Some(error.to_string()),
             Ok(agent) => cannot_run(&agent, &meta_sets).or_else(|| {
-                let stays = unfenced && starts_something(&agent) && needs_fencing(&meta_sets);
+                let stays = unfenced && agent.starts_something() && needs_fencing(&meta_sets);
                 (stays && !expires(base, primitive, &agent, &meta_sets)).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
@@ -68,10 +68,6 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
         let why = "addresses on several nodes (clones) are not supported";
         (!is_single).then(|| (address.attrs.id().to_string(), why.to_string()))
     }
-}
-
-fn starts_something(agent: &Agent) -> bool {
-    !agent.is_device() && !agent.is_health_check()
 }
 
 fn needs_fencing(meta_sets: &[&[NvSet]]) -> bool {
@@ -152,7 +148,7 @@ pub(super) fn warnings(base: &StoredCib) -> Vec<String> {
         .filter(|(primitive, meta_sets)| {
             let agent = agent(cib, primitive);
             agent.is_ok_and(|agent| {
-                starts_something(&agent) && !expires(base, primitive, &agent, meta_sets)
+                agent.starts_something() && !expires(base, primitive, &agent, meta_sets)
             })
         });
     let stays: Vec<_> = stays.map(|(primitive, _)| primitive.attrs.id()).collect();

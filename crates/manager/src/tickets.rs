@@ -16,9 +16,6 @@ use crate::{Instant, NodeId};
 /// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules.
 const LIFETIME: Duration = Duration::from_secs(2);
 
-/// The first version of the messages that has tickets.
-const SINCE_FEATURE: u32 = 6;
-
 /// This node's ticket, and those of the others.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -91,9 +88,6 @@ impl Manager {
     }
 
     fn needs_ticket(&self) -> bool {
-        let view = self.view.as_ref().filter(|view| view.settled);
-        self.tickets.secret != [0; 2]
-            && self.leases.is_holding()
-            && view.is_some_and(|view| view.features().0 >= SINCE_FEATURE)
+        self.tickets.secret != [0; 2] && self.leases.is_holding() && self.is_settled()
     }
 }

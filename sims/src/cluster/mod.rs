@@ -67,6 +67,13 @@ impl Cluster {
         self
     }
 
+    /// Suspends a machine for `time`, as a hypervisor does: it hears nothing, and its clock stands still. Ends all cuts.
+    pub fn suspend(&mut self, node: u32, time: Duration) -> &mut Self {
+        self.freeze(node).isolate(&[node]).pass(time);
+        self.world.set_clock_back(NodeId(node), time);
+        self.heal().resume(node)
+    }
+
     /// Lets a machine run corosync 3.1.7 from its next start on.
     ///
     /// # Panics

@@ -10,15 +10,26 @@ const MILLION: i64 = 1_000_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Clock {
     rate: i64,
+    /// Time for which it has stood still.
+    behind: Duration,
 }
 
 impl Clock {
     pub(crate) fn new(rate: i64) -> Self {
-        Self { rate }
+        Self {
+            rate,
+            behind: Duration::ZERO,
+        }
+    }
+
+    /// The machine was suspended for this long.
+    pub(crate) fn lose(&mut self, time: Duration) {
+        self.behind += time;
     }
 
     /// Converts true time to this clock.
     pub(crate) fn local(self, at: Instant) -> Instant {
+        let at = Instant::ZERO + at.since(Instant::ZERO + self.behind);
         if self.rate == 0 {
             return at;
         }
@@ -28,9 +39,9 @@ impl Clock {
     /// Returns the true time at which this clock has reached `at`.
     pub(crate) fn global(self, at: Instant) -> Instant {
         if self.rate == 0 {
-            return at;
+            return at + self.behind;
         }
-        scale(at, MILLION, MILLION + self.rate) + Duration::from_nanos(1)
+        scale(at, MILLION, MILLION + self.rate) + self.behind + Duration::from_nanos(1)
     }
 }
 

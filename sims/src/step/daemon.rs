@@ -180,6 +180,10 @@ impl Step {
         self.input(id, Input::Followed(is_followed));
     }
 
+    pub(crate) fn set_clock_back(&mut self, id: NodeId, time: Duration) {
+        self.host(id).clock.lose(time);
+    }
+
     pub(crate) fn change_to_corosync(&mut self, id: NodeId) {
         let machine = self.host(id).machine.as_mut();
         machine.expect("machines of a setup").implementation = Implementation::Corosync3_1_7;

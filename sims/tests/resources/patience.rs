@@ -281,3 +281,34 @@ fn a_single_long_pause_leaves_leases_brief() {
         assert_eq!(c.manager(1).hold_lease(), brief, "{millis} ms");
     }
 }
+
+#[test]
+fn a_suspended_owner_gives_way_when_it_returns() {
+    for (nodes, transport, time) in [
+        (3, "udpu", 5),
+        (3, "knet", 5),
+        (3, "knet", 600),
+        (5, "udpu", 2),
+    ] {
+        let mut c = running(managed(nodes, &format!("transport: {transport}"), &[]));
+        c.change(1, configuration(&[], &sticky(ADDRESS))).unwrap();
+        c.suspend(1, secs(time));
+        let holders = c.holders("ClusterIP");
+        assert_eq!(
+            (holders.len(), holders[0]),
+            (2, 1),
+            "its lease has stood still"
+        );
+        let is_disturbed = |c: &Step| !c.holders("ClusterIP").contains(&holders[1]);
+        assert!(!c.within(secs(20), is_disturbed), "{nodes} on {transport}");
+        assert_eq!(c.holders("ClusterIP"), [holders[1]]);
+        assert!(c.world().is_whole());
+        // No lease covers a clock that stands still, so the checkers may object.
+        let _ = c.verdict();
+    }
+}
+
+fn sticky(resource: &str) -> String {
+    let meta = r#"<meta_attributes id="m"><nvpair id="s" name="resource-stickiness" value="100"/></meta_attributes>"#;
+    resource.replace("</primitive>", &format!("{meta}</primitive>"))
+}

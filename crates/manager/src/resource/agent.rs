@@ -84,6 +84,12 @@ impl Agent {
     pub fn is_device(&self) -> bool {
         self.class == Class::Stonith
     }
+
+    /// Returns true unless this is a fence agent or a health check, which leave nothing running on a node.
+    #[must_use]
+    pub fn starts_something(&self) -> bool {
+        !self.is_device() && !self.is_health_check()
+    }
 }
 
 impl fmt::Display for Agent {
