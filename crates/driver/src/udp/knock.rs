@@ -18,8 +18,11 @@ const PORT: u16 = 9;
 /// A host is asked once its pings have been unanswered for this long.
 const SILENCE_MIN: Duration = Duration::from_millis(20);
 
-/// After this time without a ping to a host, its silence is over. An attempt to connect lasts as long.
+/// After this time without a ping to a host, its silence is over.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// An attempt to connect ends after this time, in which the kernel sends its request three times. The ring decides how long it waits.
+const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub(super) struct Knocks {
@@ -50,7 +53,7 @@ impl Knocks {
             let is_up = Arc::clone(silence.is_up.insert(Arc::default()));
             let answered = Arc::clone(&self.answered);
             tokio::spawn(async move {
-                if let Ok(Ok(())) = timeout(PAUSE_MAX, knock(own, host)).await {
+                if let Ok(Ok(())) = timeout(CONNECT_MAX, knock(own, host)).await {
                     is_up.store(true, Ordering::Release);
                     answered.notify_one();
                 }
