@@ -544,6 +544,7 @@ mod tests {
             node.ring.cx.installed.members = ids([1, 2, 3]);
             node.ring.set_need(node.now, Some(Cause::Program));
             assert_eq!(node.hears(1000, &[(2, ids([]))]), None);
+            node.hears(250, &joins[..joins.len() - 1]);
             node.hears(250, joins);
             assert_eq!(node.ring.cx.lists.failed(), failed);
         }

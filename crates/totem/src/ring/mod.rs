@@ -534,10 +534,11 @@ impl Ring {
         self.cx.outsiders.on_join(from, self.cx.now);
         match &mut self.phase {
             Phase::Operational(phase) => {
-                if !phase.puts_off(&self.cx, from) {
-                    self.cx.lists.add_proc(from);
-                    self.gather(operational);
+                if phase.puts_off(&self.cx, from) {
+                    return;
                 }
+                self.cx.lists.add_proc(from);
+                self.gather(operational);
             }
             Phase::Gather(_) if !self.cx.lists.is_proc(from) => {
                 self.cx.lists.add_proc(from);
