@@ -7,7 +7,7 @@ use ringwright_linux::Interfaces;
 use ringwright_node::manager::{Change, Manager, UNPLUGGED};
 use ringwright_node::resource::Operation;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
 /// A shorter interruption has no effect. Also the time between attempts while the members can't agree.
@@ -16,6 +16,21 @@ const DEBOUNCE: Duration = Duration::from_secs(2);
 async fn is_quorate(node: &Node) -> bool {
     let quorate = node.query(|node| node.manager().is_some_and(Manager::is_quorate));
     quorate.await.unwrap_or(false)
+}
+
+/// Returns once an interruption has lasted longer than the ring sits out, and the token has come round since. A report that waited
+/// for the ring would move services after the interface is back.
+async fn lasts(node: &Node) {
+    let pause = node.query(|node| node.engine().ring().timing().pause_survived());
+    sleep(DEBOUNCE.max(pause.await.unwrap_or_default())).await;
+    let last = node.query(|node| Some(node.engine().ring().visits()?.accepted));
+    let last = last.await.ok().flatten();
+    let rotated = node.until(move |node| {
+        let visits = node.engine().ring().visits();
+        visits.and_then(|visits| visits.previous) > last
+    });
+    // A node that doesn't run refuses the report too.
+    let _ = rotated.await;
 }
 
 /// Cleans up addresses that couldn't start here, which would otherwise ban this node for good.
@@ -40,16 +55,26 @@ async fn forget_failed_starts(node: &Node, name: &str) {
 /// Keeps this node's attribute up to date. Returns when the kernel reports no more changes.
 pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Receiver<Interfaces>) {
     let mut published = String::new();
-    let mut is_refused = false;
+    let (mut is_refused, mut was_broken) = (false, false);
     loop {
         let found = interfaces.borrow_and_update().unplugged();
+        if found.is_empty() && published.is_empty() && std::mem::take(&mut was_broken) {
+            forget_failed_starts(node, name).await;
+        }
+        was_broken |= !found.is_empty();
         let changed = if found == published {
             Some(interfaces.changed().await)
         } else if found.is_empty() && !is_refused && !is_quorate(node).await {
             // After an outage of the whole network, services would start on the first node that publishes this, and move again.
             None
-        } else {
+        } else if found.is_empty() {
             timeout(DEBOUNCE, interfaces.changed()).await.ok()
+        } else {
+            tokio::select! {
+                biased;
+                changed = interfaces.changed() => Some(changed),
+                () = lasts(node) => None,
+            }
         };
         match changed {
             Some(Ok(())) => {
@@ -68,7 +93,6 @@ pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Rece
         if !is_refused {
             if found.is_empty() {
                 info!("all interfaces are plugged in again");
-                forget_failed_starts(node, name).await;
             } else {
                 warn!(
                     "down or unplugged: {found}; floating addresses leave if they can run elsewhere"
@@ -76,5 +100,87 @@ pub(crate) async fn publish(node: &Node, name: &str, mut interfaces: watch::Rece
             }
             published = found;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use bytes::Bytes;
+    use ringwright::{Batch, Driver, MemoryStore, NoExecutor, Socket, Transport};
+    use ringwright_linux::{Carrier, Link};
+    use ringwright_node::manager::Settings;
+    use ringwright_node::{Config, LinkHint, NodeEntry, Target};
+
+    use super::*;
+
+    /// The network of a cluster of one.
+    struct Nowhere;
+
+    impl Transport for Nowhere {
+        type Socket = Self;
+
+        async fn bind(&mut self) -> io::Result<Self> {
+            Ok(Self)
+        }
+
+        fn reconfigure(&mut self, _: &Config, _: Option<&mut Self>) {}
+    }
+
+    impl Socket for Nowhere {
+        async fn send(&mut self, _: &[(Target, Bytes)]) -> io::Result<()> {
+            Ok(())
+        }
+
+        async fn receive(&mut self, _: &mut Batch) -> io::Result<()> {
+            std::future::pending().await
+        }
+
+        fn link_hint(&mut self) -> Option<LinkHint> {
+            None
+        }
+
+        fn drain(&mut self) {}
+    }
+
+    /// Returns true if an interface that is unplugged for this many seconds is reported.
+    async fn is_reported(is_patient: bool, seconds: u64) -> bool {
+        let entry = NodeEntry {
+            name: "n1".into(),
+            ..1.into()
+        };
+        let config = Config::new(1, [entry]).with_resources(Some(Settings::default()));
+        let (store, address) = (MemoryStore::default(), watch::channel(true).1);
+        let node = Driver::start_with(config, 1, Nowhere, store, address, NoExecutor).unwrap();
+        node.until(ringwright_node::Node::is_quorate).await.unwrap();
+        node.set_followed(is_patient).await.unwrap();
+        let link = Link {
+            name: "eth1".into(),
+            carrier: Carrier::Lost,
+            ..Link::default()
+        };
+        let (_tables, interfaces) = watch::channel(Interfaces {
+            links: [(2, link)].into(),
+            addresses: Vec::new(),
+        });
+        let _ = timeout(
+            Duration::from_secs(seconds),
+            publish(&node, "n1", interfaces),
+        )
+        .await;
+        let reported = node.query(|node| {
+            let mut nodes = node.manager().unwrap().shared().nodes.values();
+            nodes.any(|status| status.attributes.contains_key(UNPLUGGED))
+        });
+        reported.await.unwrap()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_interruption_that_the_ring_sits_out_moves_nothing() {
+        assert!(!is_reported(false, 1).await);
+        assert!(is_reported(false, 4).await);
+        assert!(!is_reported(true, 4).await);
+        assert!(is_reported(true, 9).await);
     }
 }

@@ -74,17 +74,20 @@ async fn holder() -> Option<(Host, Vec<AddressLease>)> {
 /// Loads each kind of listing, over the present tables and in their place, and calls `check` each time.
 async fn load_all(saved: &[String; 2], check: impl AsyncFn(&str)) {
     let [text, json] = saved;
-    // nft 1.0.6 can't load JSON over any set to which rules add elements.
-    for (listing, load, flush) in [
-        (text, "-f -", false),
-        (json, "-j -f -", true),
-        (text, "-f -", true),
+    // The holder may rebuild its tables at any time, so flushing and loading are one transaction. nft 1.0.6 can't load JSON over
+    // any set to which rules add elements.
+    let flushed_json = json.replacen('[', r#"[{"flush": {"ruleset": null}}, "#, 1);
+    for (how, load, listing) in [
+        ("text", "-f -", text),
+        ("JSON after a flush", "-j -f -", &flushed_json),
+        (
+            "text after a flush",
+            "-f -",
+            &format!("flush ruleset\n{text}"),
+        ),
     ] {
-        if flush {
-            nft("flush ruleset", "");
-        }
         nft(load, listing);
-        check(&format!("nft {load}, flushed: {flush}")).await;
+        check(how).await;
     }
 }
 

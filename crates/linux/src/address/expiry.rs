@@ -15,6 +15,9 @@ use super::spec::AddressSpec;
 /// Longest time between two checks of an address; other programs may have changed the addresses next to it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease that grows by more needs a new one.
+pub(super) const LIFETIME_MARGIN: Duration = Duration::from_millis(500);
+
 /// The precision with which the kernel ends address leases, even if the process that held them is gone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expiry {
@@ -118,7 +121,7 @@ fn lifetime(until: Instant) -> u32 {
 /// Returns a lifetime in whole seconds that outlasts an exact lease by half a second to one and a half. If it were shorter, a
 /// process that is paused for a moment would lose an address that it may still hold. The kernel ends it up to 1/4 s early.
 fn lifetime_after_lease(left: Duration) -> u32 {
-    let whole = (left + Duration::from_millis(500)).as_secs() + 1;
+    let whole = (left + LIFETIME_MARGIN).as_secs() + 1;
     u32::try_from(whole).unwrap_or(FOREVER - 1)
 }
 

@@ -17,7 +17,7 @@ use tracing::{info, warn};
 
 use super::announce::announce;
 use super::error::AddressError;
-use super::expiry::{Expiry, prolong};
+use super::expiry::{Expiry, LIFETIME_MARGIN, prolong};
 use super::filter;
 use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome, blocking};
 use super::order::leads;
@@ -39,7 +39,7 @@ pub(super) struct Shared {
     /// The announcements that are due.
     pub(super) reclaim: watch::Sender<Option<Reclaim>>,
     /// Notified when the lifetime has to be renewed sooner than planned.
-    pub(super) shortened: Notify,
+    pub(super) lifetime_due: Notify,
     state: Mutex<State>,
 }
 
@@ -97,7 +97,7 @@ impl Shared {
             expiry,
             revoked_hosts,
             reclaim: watch::Sender::new(None),
-            shortened: Notify::new(),
+            lifetime_due: Notify::new(),
             state: Mutex::new(state),
         }
     }
@@ -253,6 +253,9 @@ impl Shared {
         if state.is_granted && filter::renew(self.spec.ip, until)? != SetOutcome::Done {
             return Ok(None);
         }
+        if until > last + LIFETIME_MARGIN {
+            self.lifetime_due.notify_one();
+        }
         // The process may have been stopped since the check, for longer than the last lease.
         Ok(is_valid(&last).then(|| {
             state.set_until(until);
@@ -286,7 +289,7 @@ impl Shared {
             None => Ok(SetOutcome::Done),
         };
         if until < last {
-            self.shortened.notify_one();
+            self.lifetime_due.notify_one();
         }
         match set? {
             // The process may have been stopped since the check, for longer than the last lease.

@@ -45,7 +45,7 @@ pub(super) async fn keep(shared: Arc<Shared>) {
         };
         tokio::select! {
             () = sleep_until(next) => {}
-            () = shared.shortened.notified() => {}
+            () = shared.lifetime_due.notified() => {}
             () = removal => sleep(REMOVAL_DELAY).await,
         }
     }
