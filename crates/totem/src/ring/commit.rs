@@ -126,11 +126,12 @@ impl Commit {
     }
 
     /// Returns true if the sender has declared a third member failed. Ignores early JOINs, which may predate the sender's
-    /// agreement.
+    /// agreement. A patient ring ignores all, or it would report that member's loss before corosync does.
     fn is_accused(&self, cx: &Context, join: &Join) -> bool {
         let is_third = |node: &NodeId| *node != cx.me && self.members.contains(node);
         let early = (cx.timing.join * 3).max(cx.pace.delay(cx.now) * 2);
-        cx.now >= self.began + early && join.failed_list.iter().any(is_third)
+        let is_heeded = cx.now >= self.began + early && !cx.mode.is_patient();
+        is_heeded && join.failed_list.iter().any(is_third)
     }
 
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
