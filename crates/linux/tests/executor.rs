@@ -19,7 +19,7 @@ use ringwright_node::NodeId;
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{ExitCode, Lease, Operation};
 use socket2::{Domain, Socket, Type};
-use support::{Host, action, entry, inside, ip};
+use support::{Host, TIME_LIMIT, action, entry, inside, ip};
 use tokio::time::{Instant, interval};
 
 /// Set in the copy of this program that runs on the other host.
@@ -161,7 +161,14 @@ async fn duplicates_of_held_addresses_are_reported() {
         assert_eq!(executor.execute(&monitor, None).await.to_string(), "ok");
         host.ip(&format!("address add {held}/{prefix} dev eth0 nodad"));
         let told = format!("ok: {held} is in use on eth0's network by 02:00:00:00:00:02");
-        assert_eq!(executor.execute(&monitor, None).await.to_string(), told);
+        // A monitor asks once. A busy kernel may not answer for a new IPv6 address yet: it joins the address's multicast group
+        // from a work queue, after `ip` has returned.
+        let limit = Instant::now() + TIME_LIMIT;
+        let mut outcome = "ok".to_owned();
+        while outcome == "ok" && Instant::now() < limit {
+            outcome = executor.execute(&monitor, None).await.to_string();
+        }
+        assert_eq!(outcome, told);
         assert!(entry("eth0", held).is_some());
     }
 }
