@@ -32,11 +32,11 @@ fn sim(c: &mut Criterion) {
     group.bench_function("step/3 nodes, 60 s", |b| b.iter(minute::<Step>));
     group.sample_size(10);
     group.bench_function("turmoil/3 nodes, 60 s", |b| b.iter(minute::<Turmoil>));
-    let cut = scenario::find("s03-cut").expect("a scenario");
+    let cut = scenario::find("cut").expect("a scenario");
     let case = cut.case(7, &Options::new(Implementation::Corosync2_4_3));
     let virtual_seconds = case.until.since(Instant::ZERO).as_secs();
     group.throughput(Throughput::Elements(u64::from(NODES) * virtual_seconds));
-    group.bench_function("step/s03-cut with its timeline", |b| {
+    group.bench_function("step/cut with its timeline", |b| {
         b.iter(|| case.run_on(Engine::Step).expect("it runs"));
     });
     group.finish();

@@ -1,11 +1,11 @@
-//! Runs a scenario by name and prints the output of each node's tools over time: `scenario s03-cut 2.4.3 7`.
+//! Runs a scenario by name and prints the output of each node's tools over time: `scenario cut 2.4.3 7`.
 
 use ringwright_sims::scenario::{self, Engine, Options};
 use ringwright_sims::timeline::Lane;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut arguments = std::env::args().skip(1);
-    let name = arguments.next().unwrap_or("s03-cut".into());
+    let name = arguments.next().unwrap_or("cut".into());
     let implementation = arguments.next().unwrap_or("ringwright".into()).parse()?;
     let seed = arguments.next().unwrap_or("0".into()).parse()?;
     let engine: Engine = arguments.next().unwrap_or("step".into()).parse()?;

@@ -5,13 +5,13 @@ use std::fmt::{self, Write};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use bytes::{BufMut, Bytes, BytesMut};
-use ringwright_node::group::{Process, Reason};
+use bytes::Bytes;
+use ringwright_node::group::{self, Process, Reason};
 use ringwright_node::manager;
 use ringwright_node::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::digest::Digest;
-use crate::host::Exit;
+use crate::host::{Exit, Held};
 use crate::script::{Store, Verb};
 
 /// One run of a node, from its start to its end.
@@ -161,18 +161,28 @@ pub const PAYLOAD_MIN: usize = 4;
 /// A payload shorter than [`PAYLOAD_MIN`] contains only the first bytes of the number.
 #[must_use]
 pub fn payload(id: MessageId, len: usize) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(len.max(PAYLOAD_MIN) + 8);
-    bytes.put_u32_le(id.0);
-    let mut fill = u64::from(id.0) | 1;
-    while bytes.len() < len {
-        // Knuth's constants; the upper bits are the random ones.
-        fill = fill
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        bytes.put_u64_le(fill);
+    let mut bytes = vec![0; PAYLOAD_MIN + len.next_multiple_of(8)];
+    let (number, rest) = bytes.split_at_mut(PAYLOAD_MIN);
+    number.copy_from_slice(&id.0.to_le_bytes());
+    for (place, word) in (0..).zip(rest.as_chunks_mut().0) {
+        *word = filler(id, place);
     }
     bytes.truncate(len);
-    bytes.freeze()
+    bytes.into()
+}
+
+/// Returns eight bytes of a payload, which differ between messages and between places.
+fn filler(id: MessageId, place: u64) -> [u8; 8] {
+    let word = (u64::from(id.0) << 32 | place).wrapping_mul(0x9E37_79B9_7F4A_7C15);
+    word.to_le_bytes()
+}
+
+/// Returns true if these bytes, which begin with the number `id`, go on as its payload does.
+fn is_payload(id: MessageId, bytes: &[u8]) -> bool {
+    let (words, end) = bytes.get(PAYLOAD_MIN..).unwrap_or_default().as_chunks();
+    let mut places = (0..).zip(words);
+    places.all(|(place, word)| *word == filler(id, place))
+        && filler(id, words.len() as u64).starts_with(end)
 }
 
 impl History {
@@ -181,20 +191,68 @@ impl History {
         self.digest.number(at.as_nanos());
         self.digest
             .number(u64::from(life.node.0) << 32 | u64::from(life.number));
-        write!(self.digest, "{kind:?}").expect("writing to a digest never fails");
+        match &kind {
+            // Most records are deliveries, and formatting them would take longer than the nodes do.
+            RecordKind::Delivered {
+                message: Some(id), ..
+            } => self.digest.number(u64::from(id.0)),
+            RecordKind::Sent(id) => self.digest.number(!u64::from(id.0)),
+            _ => write!(self.digest, "{kind:?}").expect("writing to a digest never fails"),
+        }
         if life.number > 0 && kind == RecordKind::Started(Store::Lost) {
             self.losses.entry(life.node).or_default().push(at);
         }
         self.records.push(Record { at, life, kind });
     }
 
+    /// Records the resources that a machine's kernel has gained and lost. `true_time` converts from its clock.
+    pub(crate) fn record_holdings(
+        &mut self,
+        at: Instant,
+        life: Incarnation,
+        [before, after]: [&BTreeMap<String, Held>; 2],
+        true_time: impl Fn(Instant) -> Instant,
+    ) {
+        let alone = after.iter().filter(|(_, held)| !held.is_clone);
+        let taken = alone.filter(|(resource, held)| before.get(*resource) != Some(*held));
+        let taken = taken.map(|(resource, held)| RecordKind::Holds {
+            resource: resource.clone(),
+            until: held.until.map(&true_time),
+        });
+        let lost = before.keys().filter(|it| !after.contains_key(*it));
+        for kind in taken.chain(lost.cloned().map(RecordKind::Loses)) {
+            self.record(at, life, kind);
+        }
+    }
+
+    /// Returns the record for an event of a process group.
+    pub(crate) fn group_record(&self, event: group::Event) -> RecordKind {
+        match event {
+            group::Event::Message {
+                group,
+                from,
+                payload,
+            } => RecordKind::Delivered {
+                message: self.recognise(from, &group, &payload),
+                from,
+                group,
+            },
+            group::Event::Membership {
+                group,
+                members,
+                joined,
+                left,
+            } => RecordKind::Membership {
+                group,
+                members,
+                joined,
+                left,
+            },
+        }
+    }
+
     /// Returns the message with this payload; `None` if no node sent it to this group.
-    pub(crate) fn recognise(
-        &self,
-        from: Process,
-        group: &GroupName,
-        bytes: &Bytes,
-    ) -> Option<MessageId> {
+    fn recognise(&self, from: Process, group: &GroupName, bytes: &Bytes) -> Option<MessageId> {
         let mut number = [0; PAYLOAD_MIN];
         let short = bytes.len().min(PAYLOAD_MIN);
         number[..short].copy_from_slice(&bytes[..short]);
@@ -204,7 +262,7 @@ impl History {
             && sent.life.node == from.node
             && sent.group == *group
             && sent.len == bytes.len()
-            && payload(id, sent.len) == *bytes;
+            && is_payload(id, bytes);
         is_it.then_some(id)
     }
 

@@ -5,6 +5,9 @@
 //! [`Cluster`] or drawn from a seed by [`schedule`]; the events are recorded in a [`History`] and verified by [`check`], with one
 //! file per property. All randomness derives from one seed, so running a seed twice gives the same [`History::digest`].
 //! [`seeds()`] runs a test with many seeds, and prints how to replay the one that fails.
+//!
+//! A program that embeds a node runs unchanged in its own turmoil simulation on [`Hosts`], and [`Search`] looks for faults that make
+//! it fail.
 
 pub mod check;
 mod cluster;
@@ -45,7 +48,7 @@ pub use settings::Settings;
 pub use setup::{Machine, Setup};
 pub use step::{Environment, Executor, Step};
 pub use timeline::Timeline;
-pub use turmoil::Turmoil;
+pub use turmoil::{FaultKind, Hosts, Roster, Search, Trial, Turmoil};
 pub use world::{Status, Unsupported, World};
 
 /// The examples of the README are tests.

@@ -8,15 +8,20 @@ use ringwright_node::Instant;
 
 use crate::check::{self, Violation};
 use crate::digest::Digest;
-use crate::schedule::{self, Plan};
+use crate::schedule::{Plan, Schedule, Service};
+use crate::script::Script;
 use crate::step::Step;
 use crate::world::World;
 
 /// Polling interval of a world that has to settle.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The maximum number of steps in a run, several times what any seed needs.
+/// The maximum number of steps in a run of up to eight nodes, several times what any seed needs. It grows with the third power of
+/// more: they have more paths, and longer timers.
 const STEPS_MAX: u64 = 3_000_000;
+
+/// The time that a new cluster runs before the first fault, in which its members measure their paths and disks.
+const WARM_UP: Duration = Duration::from_secs(5);
 
 /// A run without a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,34 +41,27 @@ pub struct Passed {
 /// A run that violated a property, or panicked.
 #[derive(Clone, Debug)]
 pub struct Failed {
-    /// The seed of the run.
-    pub seed: u64,
-    /// The requested number of nodes, if any.
-    pub nodes: Option<u32>,
     /// A description of the failure.
     pub details: String,
+    /// The command that replays it.
+    pub replay: String,
 }
 
 impl fmt::Display for Failed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            seed,
-            nodes,
-            details,
-        } = self;
-        write!(
-            f,
-            "FAILED {details}\nreplay: {}",
-            replay_line(*seed, *nodes)
-        )
+        write!(f, "FAILED {}\nreplay: {}", self.details, self.replay)
     }
 }
 
 /// Returns the command that replays a seed.
-#[must_use]
-pub fn replay_line(seed: u64, nodes: Option<u32>) -> String {
-    let nodes = nodes.map_or(String::new(), |nodes| format!(" --nodes {nodes}"));
-    format!("cargo run --release -p ringwright-sims --bin replay -- --seed {seed:#x}{nodes}")
+fn replay_line<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) -> String {
+    let options = [
+        nodes.map(|nodes| format!(" --nodes {nodes}")),
+        (schedule != Schedule::Random).then(|| format!(" --schedule {schedule}")),
+        (W::NAME != Step::NAME).then(|| format!(" --engine {}", W::NAME)),
+    ];
+    let options: String = options.into_iter().flatten().collect();
+    format!("cargo run --release -p ringwright-sims --bin replay -- --seed {seed:#x}{options}")
 }
 
 /// Returns the time limit for a cluster to settle once the faults are over.
@@ -76,7 +74,7 @@ pub fn time_limit(plan: &Plan) -> Duration {
     8 * (timing.token() + timing.consensus()) + Duration::from_secs(10)
 }
 
-/// The maximum number of rounds until all nodes are in one ring. One round is usually enough after the last fault, but groups whose
+/// The maximum number of rounds until all nodes of a random schedule are in one ring. One round is usually enough after the last fault, but groups whose
 /// joins cross on a slow network may need more: docs/TESTING.md has the figures.
 pub const ROUNDS_MAX: u32 = 3;
 
@@ -92,26 +90,21 @@ pub fn rounds(plan: &Plan, time: Duration) -> u32 {
     u32::try_from(beyond.as_nanos().div_ceil(round.as_nanos())).unwrap_or(u32::MAX)
 }
 
-/// Draws a plan from `seed`, runs it on the fast engine and checks it.
-pub fn seed(seed: u64, nodes: Option<u32>) -> Result<Passed, Failed> {
-    let run = || {
-        let plan = schedule::draw(seed, nodes);
-        let mut world = Step::new(&plan.settings);
-        run(&mut world, &plan)
-    };
-    let details = match catch_unwind(AssertUnwindSafe(run)) {
+/// Draws a plan from `seed`, runs it on an engine and checks it.
+pub fn seed<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) -> Result<Passed, Failed> {
+    let plan = schedule.draw(seed, nodes);
+    let run = || run(&mut W::new(&plan.settings), &plan);
+    let mut details = match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(passed)) => return Ok(passed),
         Ok(Err(violation)) => violation.to_string(),
         Err(panic) => format!("panic: {}", panic_text(panic.as_ref())),
     };
-    Err(Failed {
-        seed,
-        nodes,
-        details,
-    })
+    details.extend(plan.service.map(|it| format!("\nworld: {}", it.world)));
+    let replay = replay_line::<W>(schedule, seed, nodes);
+    Err(Failed { details, replay })
 }
 
-fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
+pub(crate) fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
     let text = panic.downcast_ref::<String>().map(String::as_str);
     text.or_else(|| panic.downcast_ref::<&str>().copied())
         .unwrap_or("no message")
@@ -119,15 +112,64 @@ fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
 
 /// Runs a plan to the end of its faults, then until the world has settled, and checks the history.
 pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<Passed, Violation> {
-    let mut budget = STEPS_MAX;
-    for (at, verb) in &plan.script {
-        run_within(world, *at, &mut budget)?;
+    let budget = &mut (STEPS_MAX * u64::from(plan.settings.nodes.div_ceil(8)).pow(3));
+    let Some(service) = &plan.service else {
+        return run_script(world, plan, budget);
+    };
+    play(world, &service.boot, budget)?;
+    provide(world, plan, service, true, budget)?;
+    run_within(world, world.now() + WARM_UP, budget)?;
+    let start = world.now();
+    let plan = plan.delayed(start.since(Instant::ZERO));
+    let passed = run_script(world, &plan, budget)?;
+    if let Some(healthy) = &service.healthy {
+        healthy.check(world.history(), &(start..plan.faults_end))?;
+    }
+    provide(world, &plan, service, false, budget)?;
+    check::one_holder::check(world.history(), &plan.settings)?;
+    Ok(passed)
+}
+
+fn play<W: World>(world: &mut W, script: &Script, budget: &mut u64) -> Result<(), Violation> {
+    for (at, verb) in script {
+        run_within(world, *at, budget)?;
         world.apply(verb);
     }
-    let settled = settle(world, plan, &mut budget);
-    for judge in W::SAFETY {
-        judge(world.history(), &plan.settings)?;
+    Ok(())
+}
+
+/// Waits until all nodes are together and the resources run. A cluster that `is_new` gets its configuration first.
+fn provide<W: World>(
+    world: &mut W,
+    plan: &Plan,
+    service: &Service,
+    is_new: bool,
+    budget: &mut u64,
+) -> Result<(), Violation> {
+    let (limit, mut asks_at) = (world.now() + time_limit(plan), world.now());
+    loop {
+        let (now, together) = (world.now(), check::settled::together(world, &plan.settings));
+        if together.is_ok() && check::healthy::are_held(world.history(), &service.resources, now) {
+            return Ok(());
+        } else if now >= limit {
+            return together.and(Err(Violation {
+                property: "placed",
+                at: now,
+                details: format!("not all of {:?} run", service.resources),
+            }));
+        } else if is_new && together.is_ok() && now >= asks_at {
+            // A change is refused until the managers have found each other.
+            world.configure(plan.settings.ids()[0], &service.cib);
+            asks_at = now + plan.settings.timing.token();
+        }
+        run_within(world, now + POLL_INTERVAL * 5, budget)?;
     }
+}
+
+fn run_script<W: World>(world: &mut W, plan: &Plan, budget: &mut u64) -> Result<Passed, Violation> {
+    play(world, &plan.script, budget)?;
+    let settled = settle(world, plan, budget);
+    check::safety(world.history(), &plan.settings)?;
     let (together_after, settled_after) = settled?;
     Ok(Passed {
         together_after,
@@ -148,7 +190,7 @@ fn run_within<W: World>(world: &mut W, at: Instant, budget: &mut u64) -> Result<
     while world.step(at) {
         *budget -= 1;
         if *budget == 0 {
-            let details = format!("{STEPS_MAX} datagrams and deadlines");
+            let details = "millions of datagrams and deadlines".into();
             let (property, at) = ("quiet", world.now());
             return Err(Violation {
                 property,
@@ -175,7 +217,7 @@ fn settle<W: World>(
         run_within(world, next.min(limit), budget)?;
     }
     let together_after = world.now().since(plan.faults_end);
-    if rounds(plan, together_after) > ROUNDS_MAX {
+    if plan.service.is_none() && rounds(plan, together_after) > ROUNDS_MAX {
         let details = format!("all nodes in one ring only {together_after:?} after the last fault");
         let (property, at) = ("rejoin", world.now());
         return Err(Violation {
@@ -204,5 +246,20 @@ fn settle<W: World>(
                 run_within(world, next.min(limit), budget)?;
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Turmoil;
+
+    #[test]
+    fn the_replay_line_names_all_that_is_not_the_default() {
+        let line = replay_line::<Step>(Schedule::Random, 0x5eed, None);
+        assert!(line.ends_with("--bin replay -- --seed 0x5eed"), "{line}");
+        let line = replay_line::<Turmoil>(Schedule::Harsh, 1, Some(5));
+        let end = "--seed 0x1 --nodes 5 --schedule harsh --engine turmoil";
+        assert!(line.ends_with(end), "{line}");
     }
 }

@@ -3,7 +3,7 @@
 use std::{env, thread};
 
 /// The environment variable that selects one seed.
-const VARIABLE: &str = "RINGWRIGHT_SEED";
+pub(crate) const SEED: &str = "RINGWRIGHT_SEED";
 
 /// Runs `test` with each of the seeds, or only with the one in the environment variable `RINGWRIGHT_SEED`.
 ///
@@ -20,13 +20,28 @@ pub fn seeds(seeds: impl IntoIterator<Item = u64>, mut test: impl FnMut(u64)) {
         let _replay = ReplayOnPanic(seed);
         test(seed);
     };
-    match env::var_os(VARIABLE) {
+    match selected() {
         None => seeds.into_iter().for_each(run),
-        Some(value) => match value.to_str().and_then(|value| value.parse().ok()) {
-            Some(seed) => run(seed),
-            None => panic!("{VARIABLE}={}: not a decimal number", value.display()),
-        },
+        Some(seed) => run(seed),
     }
+}
+
+/// Returns the seed that the environment selects.
+pub(crate) fn selected() -> Option<u64> {
+    let value = env::var_os(SEED)?;
+    let seed = value.to_str().and_then(|value| value.parse().ok());
+    Some(seed.unwrap_or_else(|| panic!("{SEED}={}: not a decimal number", value.display())))
+}
+
+/// Returns the command that runs the current test.
+pub(crate) fn test_command() -> String {
+    // Cargo names the package that it runs, and the test harness names each thread after its test.
+    let package = env::var("CARGO_PKG_NAME").map_or(String::new(), |name| format!(" -p {name}"));
+    let test = match thread::current().name() {
+        None | Some("main") => String::new(),
+        Some(name) => format!(" -- --exact {name}"),
+    };
+    format!("cargo test{package}{test}")
 }
 
 /// Prints the command that replays a seed if it is dropped by a panic.
@@ -34,16 +49,8 @@ struct ReplayOnPanic(u64);
 
 impl Drop for ReplayOnPanic {
     fn drop(&mut self) {
-        if !thread::panicking() {
-            return;
+        if thread::panicking() {
+            eprintln!("replay: {SEED}={} {}", self.0, test_command());
         }
-        // Cargo names the package that it runs, and the test harness names each thread after its test.
-        let package =
-            env::var("CARGO_PKG_NAME").map_or(String::new(), |name| format!(" -p {name}"));
-        let test = match thread::current().name() {
-            None | Some("main") => String::new(),
-            Some(name) => format!(" -- --exact {name}"),
-        };
-        eprintln!("replay: {VARIABLE}={} cargo test{package}{test}", self.0);
     }
 }

@@ -30,8 +30,7 @@ pub struct Settings {
     pub managers: BTreeSet<NodeId>,
     /// The largest error of a machine's clock in parts per million. Each machine's is drawn from the seed.
     pub clock_error: u32,
-    /// The longest time that a disk takes to store a ring sequence while its node runs; at least half of it. Default: none. Only
-    /// on the fast engine.
+    /// The longest time that a disk takes to store a ring sequence while its node runs; at least half of it. Default: none.
     pub sync_time: Duration,
 }
 

@@ -42,6 +42,13 @@ pub struct Machine {
 }
 
 impl Machine {
+    /// Returns true if its file has a quorum device that asks a server.
+    pub(crate) fn has_quorum_device(&self) -> bool {
+        // Parsing is too slow for every run of a sweep, and most files have no device.
+        self.conf.contains("device")
+            && self.config().cmap.text("quorum.device.model") == Some("net")
+    }
+
     /// Parses its corosync.conf, whether or not a daemon would accept it.
     #[must_use]
     pub fn config(&self) -> Config {
@@ -88,6 +95,7 @@ impl Machine {
     pub(crate) fn change(&mut self, verb: &Verb, setup: Option<&Setup>) {
         match verb {
             Verb::Key { key, .. } => self.key = Some(*key),
+            Verb::Install { implementation, .. } => self.implementation = *implementation,
             Verb::File { name, .. } => {
                 let file = setup.and_then(|setup| setup.files.get(name));
                 let file = file.unwrap_or_else(|| panic!("the setup has no file {name}"));

@@ -3,19 +3,18 @@
 use std::fmt;
 
 use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, NodeId, RingId};
+use ringwright_node::{Instant, Node, NodeId, RingId};
 
 use crate::history::History;
 use crate::host::Losses;
 use crate::script::{Script, Verb};
 use crate::settings::Settings;
-use crate::violation::Checker;
 
 /// A simulated cluster in virtual time. Two worlds with the same settings, given the same verbs at the same times, have
 /// the same [`History::digest`].
 pub trait World {
-    /// The properties that can be checked on this engine's histories.
-    const SAFETY: &'static [Checker];
+    /// The engine's name on command lines.
+    const NAME: &'static str;
 
     /// Creates a world at time zero with no node running.
     fn new(settings: &Settings) -> Self;
@@ -26,6 +25,10 @@ pub trait World {
     /// Applies a verb to the cluster now. A verb that makes no sense at the moment, such as a crash of a node that isn't running,
     /// does nothing.
     fn apply(&mut self, verb: &Verb);
+
+    /// Asks a node's resource manager to replace the whole configuration with this XML. Nothing happens if it can't, as without a
+    /// quorum.
+    fn configure(&mut self, node: NodeId, cib: &str);
 
     /// Advances to the next event, but no further than `limit`. Returns false once `limit` is reached.
     fn step(&mut self, limit: Instant) -> bool;
@@ -46,31 +49,14 @@ pub trait World {
 /// A feature that an engine doesn't support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unsupported {
-    /// A paused process: the production loop can't be stopped while its host's clock advances.
-    Pause,
-    /// An interface that disappears under corosync 2.x: the production loop has no fallback to 127.0.0.1.
-    LoopbackRebind,
-    /// An action in the middle of a node's processing: the production loop can't be interrupted there.
-    Moment,
-    /// A datagram from outside the cluster: every datagram on this engine comes from a host.
-    Stranger,
-    /// The links of knet: this engine's daemons have one socket each.
-    Knet,
-    /// Resource managers: this engine's hosts have no kernels that hold addresses.
-    Resources,
+    /// A quorum device: only the other engine models its server.
+    QuorumDevice,
 }
 
 impl fmt::Display for Unsupported {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Pause => "a pause: the production loop cannot be stopped while its host's clock advances",
-            Self::LoopbackRebind => {
-                "the fallback of corosync 2.x to 127.0.0.1: the production loop has none"
-            }
-            Self::Moment => "an action while a node is processing: the production loop cannot be interrupted there",
-            Self::Stranger => "a datagram that no node sent: every datagram comes from a host",
-            Self::Knet => "knet: the engine's daemons have one socket each",
-            Self::Resources => "resources: the engine's hosts have no kernels that hold addresses",
+            Self::QuorumDevice => "a quorum device: only the engine `step` models its server",
         })
     }
 }
@@ -90,4 +76,28 @@ pub struct Status {
     pub synchronised: bool,
     /// The verdict of votequorum.
     pub quorate: bool,
+}
+
+impl Status {
+    pub(crate) fn of(node: &Node) -> Self {
+        let engine = node.engine();
+        Self {
+            phase: engine.ring().phase(),
+            ring_id: node.ring_id(),
+            members: engine.ring().members().to_vec(),
+            synchronised: engine.is_synchronised(),
+            quorate: node.is_quorate(),
+        }
+    }
+
+    /// Returns the status of a node that hasn't looked for members yet.
+    pub(crate) fn starting() -> Self {
+        Self {
+            phase: PhaseName::Gather,
+            ring_id: RingId::default(),
+            members: Vec::new(),
+            synchronised: false,
+            quorate: false,
+        }
+    }
 }

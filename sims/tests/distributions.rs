@@ -60,7 +60,7 @@ fn is_dead(outcome: &Outcome) -> bool {
 #[test]
 fn a_lone_nodes_abort_rate_matches_the_poll() {
     for implementation in Implementation::COROSYNC_2 {
-        let runs = runs("s09", implementation, |run| is_dead(&run.outcome));
+        let runs = runs("gap-alone", implementation, |run| is_dead(&run.outcome));
         for (low, high) in [
             (0.1, 1.0),
             (1.0, 1.25),
@@ -76,7 +76,7 @@ fn a_lone_nodes_abort_rate_matches_the_poll() {
             let probabilities: Vec<f64> = gaps.iter().map(|g| (g - 1.0).clamp(0.0, 1.0)).collect();
             let dead = dead.into_iter().filter(|dead| *dead).count();
             println!(
-                "s09 {implementation} gap {low} to {high} s: {dead} of {} dead",
+                "gap-alone {implementation} gap {low} to {high} s: {dead} of {} dead",
                 gaps.len()
             );
             assert!(
@@ -95,7 +95,7 @@ fn a_members_abort_depends_only_on_the_gap() {
         (Implementation::Corosync2_3_3, 1.0),
         (Implementation::Corosync2_4_3, 1.65),
     ] {
-        let runs = runs("s10", implementation, |run| is_dead(&run.outcome));
+        let runs = runs("gap-member", implementation, |run| is_dead(&run.outcome));
         let clear = runs
             .iter()
             .filter(|(drawn, _)| (drawn["g"] - token - 1.0).abs() > 0.4);
@@ -113,7 +113,7 @@ fn a_members_abort_depends_only_on_the_gap() {
             };
         }
         println!(
-            "s10 {implementation}: {} dead, {} together, as the gap says",
+            "gap-member {implementation}: {} dead, {} together, as the gap says",
             counts.0, counts.1
         );
         assert!(counts.0 > 100 && counts.1 > 100);
@@ -125,7 +125,7 @@ fn a_members_abort_depends_only_on_the_gap() {
 #[test]
 fn the_load_time_decides_if_a_late_address_is_found() {
     let implementation = Implementation::Corosync2_4_3;
-    let runs = runs("s13", implementation, |run| {
+    let runs = runs("late-address", implementation, |run| {
         is_dead(&run.timeline.outcome_at(10_000_000))
     });
     let probabilities: Vec<f64> = runs
@@ -133,7 +133,10 @@ fn the_load_time_decides_if_a_late_address_is_found() {
         .map(|(drawn, _)| ((drawn["d"] - 0.1) / 0.2).clamp(0.0, 1.0))
         .collect();
     let dead = runs.iter().filter(|(_, dead)| *dead).count();
-    println!("s13 {implementation}: {dead} of {} dead", runs.len());
+    println!(
+        "late-address {implementation}: {dead} of {} dead",
+        runs.len()
+    );
     assert!(agrees(&probabilities, dead), "{implementation}: {dead}");
 }
 
@@ -142,7 +145,7 @@ fn the_load_time_decides_if_a_late_address_is_found() {
 #[test]
 fn starts_rarely_take_a_token_timeout() {
     for implementation in Implementation::COROSYNC {
-        let together = groups("s01", implementation, 1_000_000);
+        let together = groups("together", implementation, 1_000_000);
         let soon = together.get("{1,2,3}").copied().unwrap_or(0);
         assert!(soon >= SEEDS * 99 / 100, "{implementation}: {together:?}");
     }
@@ -155,7 +158,7 @@ fn only_long_pauses_split_the_ring() {
         (Implementation::Corosync2_3_3, 1.0),
         (Implementation::Corosync2_4_3, 1.65),
     ] {
-        let runs = runs("s16", implementation, |run| run.seen.groups());
+        let runs = runs("pause", implementation, |run| run.seen.groups());
         let apart = 2.2 * token;
         let clear = runs
             .iter()
@@ -178,7 +181,7 @@ fn a_blocked_pair_never_shares_a_ring() {
         Implementation::Corosync3_1_7,
         Implementation::Ringwright,
     ] {
-        let seen = groups("s08", implementation, 31_000_000);
+        let seen = groups("one-pair", implementation, 31_000_000);
         let sides = |groups: &str| seen.get(groups).copied().unwrap_or(0);
         assert!(
             sides("{1}{2,3}") > 20 && sides("{1,3}{2}") > 20,
@@ -196,7 +199,7 @@ fn a_duplicate_address_causes_every_kind_of_split() {
         let groups = |run: &scenario::Run, second: Micros| {
             run.timeline.outcome_at(second * 1_000_000).groups()
         };
-        let runs = runs("s12-twin", implementation, |run| {
+        let runs = runs("twin", implementation, |run| {
             let apart = (5..29).any(|second| groups(run, second) == "{1}{2}{3}");
             (groups(run, 29), groups(run, 32), apart)
         });
@@ -210,7 +213,7 @@ fn a_duplicate_address_causes_every_kind_of_split() {
             runs.iter().filter(|(_, (.., apart))| *apart).count(),
         );
         println!(
-            "s12-twin {implementation}: {seen:?}; three apart for a while {apart}, together 2 s after {soon}"
+            "twin {implementation}: {seen:?}; three apart for a while {apart}, together 2 s after {soon}"
         );
         let of = |groups: &str| seen.get(groups).copied().unwrap_or(0);
         assert!(of("{1,2,3}") >= SEEDS / 4, "{implementation}: {seen:?}");
@@ -231,14 +234,14 @@ fn a_duplicate_address_causes_every_kind_of_split() {
 /// In a complete ring, only node 3 sends the token to node 1, so the outcome depends on the owner that node 3 picks.
 #[test]
 fn a_late_duplicate_address_splits_half_of_the_rings() {
-    let seen = groups("s12b", Implementation::Corosync2_4_3, 39_000_000);
+    let seen = groups("twin-later", Implementation::Corosync2_4_3, 39_000_000);
     let together = seen.get("{1,2,3}").copied().unwrap_or(0);
     assert!(agrees(&[0.5; SEEDS], together), "{seen:?}");
 }
 
 #[test]
 fn merged_summaries_equal_the_whole() {
-    let scenario = scenario::find("s08").expect("a scenario");
+    let scenario = scenario::find("one-pair").expect("a scenario");
     let draw = |seed| scenario.case(seed, &Options::new(Implementation::Corosync2_4_3));
     let run = |seeds| sweep::run(seeds, Engine::Step, draw).expect("it runs");
     let mut parts = run(7..20);

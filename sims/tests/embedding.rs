@@ -47,7 +47,7 @@ fn a_failure_prints_the_line_that_replays_it() {
 }
 
 #[test]
-#[should_panic(expected = "the application's mistake")]
+#[should_panic(expected = "a task of node 1 panicked")]
 fn a_panic_of_the_application_fails_the_test() {
     let settings = Settings::new(1, 7);
     let world = Turmoil::with_application(&settings, |_, _| async {

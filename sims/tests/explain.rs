@@ -58,15 +58,16 @@ fn the_report_has_the_expected_causes() {
     ));
     assert_eq!(
         first_causes(&answer, 2),
-        [Cause::InterfaceGap, Cause::SecondOwner]
+        [Cause::SecondOwner, Cause::InterfaceGap]
     );
     let best = &answer.ranked[0];
-    assert_eq!(best.run.outcome.to_string(), "1:dead 2:{2,3}- 3:{2,3}-");
+    assert_eq!(best.run.outcome.groups(), "{1}{2,3}");
     assert!(best.varies && best.singles_out);
     for proof in &best.proofs {
         let (before, after) = (proof.before, proof.after);
         if proof.remedy.is_about_quorum() {
-            assert!(after.no_quorum < before.no_quorum, "{}", proof.remedy);
+            let [before, after] = [before, after].map(|it| it.no_quorum + it.split_brain);
+            assert!(after < before, "{}", proof.remedy);
         } else {
             assert_eq!(after.lasting, 0, "{}", proof.remedy);
         }

@@ -65,7 +65,7 @@ const COROSYNC_RUNS: u32 = 24;
 
 /// Faults after which healthy nodes once lost each other. In the first three a slow node calls while a ring is being installed. In
 /// the others a node returns, and declares a member failed that it doesn't hear yet.
-const HARD_SEEDS: [u64; 6] = [1019, 1344, 4409, 4158, 4268, 8709];
+const HARD_SEEDS: [u64; 7] = [1019, 1344, 4409, 4158, 4268, 8709, 9819];
 
 /// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
 #[derive(Clone, Copy, Debug)]

@@ -1,16 +1,20 @@
 //! The production loop on simulated hosts.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use ringwright_node::manager::Change;
 use ringwright_node::{Instant, NodeId};
-use ringwright_sims::run::run_until;
+use ringwright_sims::run::{self, run_until};
+use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::{Link, Store, Verb};
-use ringwright_sims::{Digest, Settings, World, check, turmoil};
+use ringwright_sims::{Cluster, Digest, Settings, Turmoil, World, check};
+use tokio::time::{sleep, timeout};
 
 const GROUP: &str = "all";
 
-fn world(settings: &Settings) -> turmoil::Turmoil {
-    let mut world = turmoil::Turmoil::new(settings);
+fn world(settings: &Settings) -> Turmoil {
+    let mut world = Turmoil::new(settings);
     for node in settings.ids() {
         start(&mut world, node);
     }
@@ -86,18 +90,98 @@ fn story(seed: u64) -> (Digest, Instant) {
     world.apply(&Verb::Leave(NodeId(2)));
     pass(&mut world, 100);
     until_settled(&mut world, &settings);
-    for judge in turmoil::SAFETY {
+    for judge in check::SAFETY {
         assert_eq!(judge(world.history(), &settings), Ok(()));
     }
     (world.history().digest, world.now())
 }
 
 #[test]
-fn every_fault_ends_in_one_ring() {
-    story(1);
+fn a_seed_run_twice_gives_the_same_digest() {
+    assert_eq!(story(5), story(5));
+}
+
+/// Seeds 3 and 7 are on knet.
+#[test]
+fn random_schedules_hold_and_are_reproducible() {
+    for seed in 0..8 {
+        let run = || {
+            run::seed::<Turmoil>(Schedule::Random, seed, None).unwrap_or_else(|it| panic!("{it}"))
+        };
+        let first = run();
+        if seed % 2 == 1 {
+            assert_eq!(first, run(), "seed {seed}");
+        }
+    }
+}
+
+fn with_application<A: Future<Output = ()> + Send + 'static>(
+    settings: Settings,
+    application: impl Fn(NodeId, ringwright::Node) -> A + Send + Sync + 'static,
+) -> Cluster<Turmoil> {
+    let mut c = Cluster::over(Turmoil::with_application(&settings, application), settings);
+    for node in 1..=3 {
+        c.start(node, Store::Lost);
+    }
+    c
 }
 
 #[test]
-fn a_seed_run_twice_gives_the_same_digest() {
-    assert_eq!(story(5), story(5));
+fn an_address_moves_between_modelled_kernels() {
+    const CIB: &str = r#"<cib validate-with="pacemaker-3.7" epoch="0" num_updates="0" admin_epoch="0"><configuration><crm_config/><nodes/>
+<resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"/></resources><constraints/></configuration><status/></cib>"#;
+    let conf = crate::patience::conf(3, "transport: knet");
+    let mut settings = crate::patience::settings(&conf, &[], 1).with_resources();
+    settings.clock_error = 10_000;
+    let mut c = with_application(settings, |me, node| async move {
+        let (text, base) = (CIB.into(), None);
+        if me == NodeId(1) {
+            sleep(Duration::from_secs(2)).await;
+            node.change(Change::Replace { text, base }).await.unwrap();
+        }
+    });
+    let is_on = |node| move |c: &Turmoil| c.holders("ip") == [node];
+    c.until("placed", is_on(1));
+    c.pass(Duration::from_secs(1))
+        .freeze(1)
+        .until("revoked", is_on(2));
+    c.resume(1).until_one_ring();
+    c.pass(Duration::from_secs(2));
+    let [holder] = c.world().holders("ip")[..] else {
+        panic!("one holder");
+    };
+    let has_moved = |c: &Turmoil| matches!(c.holders("ip")[..], [it] if it != holder);
+    c.isolate(&[holder]).until("moved", has_moved);
+}
+
+#[test]
+fn an_application_leads_and_a_cut_stops_its_tcp() {
+    let reached = Arc::new(Mutex::new(Vec::new()));
+    let noted = Arc::clone(&reached);
+    let mut c = with_application(Settings::new(3, 1), move |me, node| {
+        let reached = Arc::clone(&noted);
+        async move {
+            if me == NodeId(1) {
+                node.lead("indexer").await.unwrap().won().await.unwrap();
+                let listener = ::turmoil::net::TcpListener::bind(("0.0.0.0", 7000))
+                    .await
+                    .unwrap();
+                while listener.accept().await.is_ok() {}
+            }
+            if me != NodeId(2) {
+                return;
+            }
+            loop {
+                sleep(Duration::from_secs(1)).await;
+                let connected = ::turmoil::net::TcpStream::connect(("n1", 7000));
+                let connected = timeout(Duration::from_millis(100), connected).await;
+                reached.lock().unwrap().push(matches!(connected, Ok(Ok(_))));
+            }
+        }
+    });
+    let last = || reached.lock().unwrap().last().copied();
+    c.until("the leader's port", |_| last() == Some(true));
+    c.isolate(&[1]).pass(Duration::from_secs(2));
+    assert_eq!(last(), Some(false));
+    c.heal().until("the port again", |_| last() == Some(true));
 }

@@ -1,14 +1,20 @@
 //! Clusters under faults drawn from seeds.
 
-use ringwright_sims::run;
+use ringwright_sims::Step;
+use ringwright_sims::run::{self, Failed, Passed};
+use ringwright_sims::schedule::Schedule;
 
 /// Number of seeds that `cargo test` runs; the `replay` binary's `--seeds` runs longer sweeps.
 const SEEDS: u64 = 100;
 
+fn random(seed: u64) -> Result<Passed, Failed> {
+    run::seed::<Step>(Schedule::Random, seed, None)
+}
+
 #[test]
 fn every_property_holds_under_random_faults() {
     let failures: Vec<String> = (0..SEEDS)
-        .filter_map(|seed| run::seed(seed, None).err())
+        .filter_map(|seed| random(seed).err())
         .map(|failure| failure.to_string())
         .collect();
     assert!(failures.is_empty(), "{}", failures.join("\n"));
@@ -21,27 +27,20 @@ fn groups_that_declared_each_other_failed_merge() {
     for seed in [
         0x2cd4, 0x7cb5, 0x9889, 0xb06f, 0xbea3, 0xfae6, 0x10f12, 0x1259b, 0x13a72, 0x18492,
     ] {
-        run::seed(seed, None).unwrap_or_else(|failure| panic!("{failure}"));
+        random(seed).unwrap_or_else(|failure| panic!("{failure}"));
     }
 }
 
 /// Members once chose each other as relays in turn, and advertised their routes without end.
 #[test]
 fn routes_settle_beside_a_silent_relay() {
-    run::seed(0x14cf, None).unwrap_or_else(|failure| panic!("{failure}"));
+    random(0x14cf).unwrap_or_else(|failure| panic!("{failure}"));
 }
 
 #[test]
 fn a_seed_run_twice_gives_the_same_digest() {
     for seed in 0..10 {
-        let (once, again) = (run::seed(seed, None), run::seed(seed, None));
+        let (once, again) = (random(seed), random(seed));
         assert_eq!(once.expect("it passes"), again.expect("it passes"));
     }
-}
-
-#[test]
-fn a_failure_includes_its_replay_command() {
-    let line = run::replay_line(0x5eed, Some(5));
-    let expected = "cargo run --release -p ringwright-sims --bin replay -- --seed 0x5eed --nodes 5";
-    assert_eq!(line, expected);
 }

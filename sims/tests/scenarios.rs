@@ -1,7 +1,7 @@
 //! Every named scenario meets its expectations with any seed, and is reproducible.
 
+use ringwright_sims::Implementation;
 use ringwright_sims::scenario::{self, Engine, Options, Run, Scenario};
-use ringwright_sims::{Implementation, Turmoil, Unsupported, World};
 
 /// Seeds of each scenario; those with drawn parameters are swept in `distributions.rs`.
 const SEEDS: u64 = 10;
@@ -33,10 +33,8 @@ fn run_all(engine: Engine, seeds: u64, implementations: usize, two_node: &[bool]
                     two_node,
                 };
                 for seed in 0..seeds {
-                    match scenario.case(seed, &options).run_on(engine) {
-                        Ok(run) => all.extend(unmet(scenario, &options, seed, run)),
-                        Err(_) => assert!(engine == Engine::Turmoil),
-                    }
+                    let run = scenario.case(seed, &options).run_on(engine).unwrap();
+                    all.extend(unmet(scenario, &options, seed, run));
                 }
             }
         }
@@ -56,37 +54,7 @@ fn expectations_hold_on_the_production_loop() {
     assert!(unmet.is_empty(), "\n{}", unmet.join("\n"));
 }
 
-/// The production loop refuses faults that it can't simulate, and gives the reason.
-#[test]
-fn the_production_loop_reports_unsupported_scenarios() {
-    let refused = |name, implementation| {
-        let case = scenario::find(name)
-            .expect("a scenario")
-            .case(1, &Options::new(implementation));
-        Turmoil::supports(&case.settings, &case.script).err()
-    };
-    for scenario in scenario::all() {
-        for &implementation in scenario.implementations {
-            let expected = match scenario.name {
-                "s16-pause" => Some(Unsupported::Pause),
-                "s09-gap-alone" | "s10-gap-member"
-                    if implementation < Implementation::Corosync3_1_7 =>
-                {
-                    Some(Unsupported::LoopbackRebind)
-                }
-                _ => None,
-            };
-            assert_eq!(
-                refused(scenario.name, implementation),
-                expected,
-                "{} {implementation}",
-                scenario.name
-            );
-        }
-    }
-}
-
-/// Runs seeds of every scenario twice on each of these implementations that the engine supports.
+/// Runs seeds of every scenario twice on each of these implementations.
 fn run_twice<'a>(
     scenarios: impl IntoIterator<Item = &'a Scenario>,
     engine: Engine,
@@ -104,8 +72,8 @@ fn run_twice<'a>(
                     let run = scenario
                         .case(seed, &Options::new(implementation))
                         .run_on(engine)
-                        .ok()?;
-                    Some((run.digest, run.timeline))
+                        .unwrap();
+                    (run.digest, run.timeline)
                 };
                 assert!(
                     run() == run(),

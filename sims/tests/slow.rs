@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ringwright_node::NodeId;
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{Cluster, Rng, Settings};
 
@@ -97,6 +98,31 @@ fn a_queue_on_the_way_to_a_host_changes_no_ring() {
     }
 }
 
+/// The token and the answers to pings wait behind the messages.
+#[test]
+fn a_burst_on_narrow_links_changes_no_ring() {
+    for transport in ["udpu", "knet"] {
+        let mut c = idle(settings(
+            &conf(4, &format!("transport: {transport}")),
+            &[],
+            1,
+        ));
+        let (rings, all) = (c.rings(1).len(), [1, 2, 3, 4]);
+        let narrow = Link {
+            rate: 500,
+            ..Link::default()
+        };
+        c.link(&all, &all, narrow).pass(ms(3000));
+        for sender in all {
+            for _ in 0..20 {
+                c.multicast(sender, 1000);
+            }
+            c.pass(ms(30_000));
+        }
+        assert_eq!(c.rings(1).len(), rings, "{transport}");
+    }
+}
+
 /// After a kill, all processes have to run at once, and each waits for the processor again and again.
 #[test]
 fn a_busy_machine_loses_only_the_killed_node() {
@@ -119,4 +145,23 @@ fn a_busy_machine_loses_only_the_killed_node() {
         c.until_ring_of(&all);
         assert_kept(&c, rings, 31);
     }
+}
+
+/// The late member hears one node before the others, and gives up on them.
+#[test]
+fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
+    let mut c = idle(settings(&conf(5, "transport: udpu"), &[], 1));
+    let rings = c.rings(1).len();
+    for _ in 0..5 {
+        c.link(&[1, 2], &[3], distant(ms(600))).pass(ms(1500));
+        c.heal().until_one_ring();
+        c.pass(Duration::from_mins(3));
+    }
+    let has_healthy =
+        |members: &[NodeId]| [1, 2, 4, 5].iter().all(|it| members.contains(&NodeId(*it)));
+    assert!(
+        c.rings(1)[rings..]
+            .iter()
+            .all(|it| has_healthy(&it.members))
+    );
 }

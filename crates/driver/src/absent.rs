@@ -17,7 +17,7 @@ use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::log::Log;
 use crate::request::ChangeReply;
-use crate::{Driver, Node, StartError, Store, Udp};
+use crate::{Driver, Node, StartError, Store, Transport};
 
 /// Implemented by [`NoExecutor`] only.
 pub trait Executor: Send + Sync + 'static {}
@@ -53,13 +53,12 @@ impl<E: Executor> Resources<E> {
 
 pub(crate) fn start(
     config: Config,
-    _: u64,
     seed: u64,
-    udp: Udp,
+    transport: impl Transport,
     store: impl Store,
     address: watch::Receiver<bool>,
 ) -> Result<Node, StartError> {
-    Driver::start(config, seed, udp, store, address)
+    Driver::start(config, seed, transport, store, address)
 }
 
 pub(crate) fn load(config: Config, _: &mut impl Store) -> io::Result<Config> {

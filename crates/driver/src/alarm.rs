@@ -20,7 +20,10 @@ impl Alarm {
     pub fn kernel() -> Self {
         Self {
             #[cfg(target_os = "linux")]
-            kernel: kernel::Timer::new().ok(),
+            kernel: match crate::host::simulated() {
+                Some(_) => None,
+                None => kernel::Timer::new().ok(),
+            },
         }
     }
 

@@ -4,15 +4,14 @@ use std::fmt;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
 use ringwright_node::{Config, NodeId};
 use tokio::sync::watch;
 
-use crate::resources;
-use crate::{FileStore, MemoryStore, Node, StartError, Store, Udp};
+use crate::{Driver, FileStore, MemoryStore, Node, StartError, Store, Udp, host};
 
 /// Settings for starting a node; see [`Node::builder`].
 #[derive(Clone, Debug)]
@@ -101,11 +100,11 @@ impl Builder {
             return self.start_with(MemoryStore::default());
         };
         let me = self.me;
-        let opened = tokio::task::spawn_blocking({
+        let opened = host::on_disk({
             let directory = directory.clone();
             move || FileStore::open(directory, me)
         });
-        let store = opened.await.map_err(io::Error::other).flatten();
+        let store = opened.await.flatten();
         self.start_with(store.map_err(|error| BuildError::Store(directory, error))?)
     }
 
@@ -117,17 +116,13 @@ impl Builder {
             failure_detection: self.failure_detection,
             ..TimingKeys::default()
         };
-        let since_1970 = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
         let timing = Timing::resolve(&keys, self.peers.len()).map_err(BuildError::Timing)?;
         let ids = self.peers.iter().map(|(id, _)| id.0);
         let config = Config::new(self.me.0, ids).with_timing(timing);
-        let seed = u64::from(since_1970.subsec_nanos()) << 32 | u64::from(std::process::id());
         let udp = Udp::unicast(self.me, self.peers);
         // The address isn't monitored: binding is retried until it succeeds.
         let address = watch::channel(true).1;
-        resources::start(config, since_1970.as_secs(), seed, udp, store, address)
+        Driver::start_leading(config, host::unique(), udp, store, address)
             .map_err(BuildError::Start)
     }
 }

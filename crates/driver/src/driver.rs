@@ -28,7 +28,7 @@ use crate::log::Log;
 use crate::request::{Control, Inbox, SessionRequest, Until, channels};
 use crate::resources::{self, Resources};
 use crate::sessions::{Dropped, Sessions};
-use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport};
+use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport, host};
 use storing::StableSaver;
 
 /// First and last pause between attempts to bind; the pause doubles each time.
@@ -142,6 +142,20 @@ impl<T: Transport, S: Store> Driver<T, S> {
         let config = config.with_resources(None);
         Driver::start_with(config, seed, transport, store, address, NoExecutor)
     }
+
+    /// Starts a node whose only resources are leaderships, as [`Node::builder`] does; otherwise like [`Driver::start`].
+    ///
+    /// # Panics
+    /// Panics outside a tokio runtime.
+    pub fn start_leading(
+        config: Config,
+        seed: u64,
+        transport: T,
+        store: S,
+        address: watch::Receiver<bool>,
+    ) -> Result<Node, StartError> {
+        resources::start(config, seed, transport, store, address)
+    }
 }
 
 impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
@@ -236,10 +250,10 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             reason: None,
             journal,
         };
-        tokio::spawn(async move {
+        tokio::spawn(host::in_process(async move {
             let ended = driver.run().await;
             ended_tx.send_replace(Some(ended));
-        });
+        }));
         Ok(handle)
     }
 

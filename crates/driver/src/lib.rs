@@ -4,12 +4,13 @@
 //! cluster with [`Node::events`] and inspects the node with [`Node::query`].
 //!
 //! - [`Transport`] and [`Socket`]: send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, [`Knet`] its `knet`,
-//!   and [`Network`] is the one configured in a corosync.conf; a simulation brings its own.
+//!   and [`Network`] is the one configured in a corosync.conf.
 //! - [`Store`]: state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - [`Executor`]: starts, monitors and stops resources.
 //! - A channel of `bool` reports whether the node's address is on this machine: see [`Driver::start`].
 //! - [`journal`]: records a node's inputs in files; with the feature `replay`, also replays them.
 //! - [`private_files`]: files that no other user can read or replace.
+//! - [`host`]: lets a simulation stand in for the machine.
 //! - [`from_conf`]: configures all of this from a corosync.conf.
 //!
 //! With the feature `replica`, which is on by default, a program keeps a state that is the same on every node: [`Node::replica`].
@@ -32,7 +33,9 @@ mod clock;
 mod driver;
 mod ended;
 mod feed;
+mod files;
 pub mod from_conf;
+pub mod host;
 pub mod journal;
 mod knet;
 mod log;

@@ -109,7 +109,10 @@ impl Node {
     /// Waits until the node has started.
     pub async fn join(&self, group: impl TryInto<GroupName>) -> Result<GroupSession, Refused> {
         static SESSIONS: AtomicU32 = AtomicU32::new(0);
-        let pid = std::process::id().wrapping_add(SESSIONS.fetch_add(1, Ordering::Relaxed));
+        let pid = match crate::host::simulated() {
+            Some(host) => u32::try_from(host.random() >> 33).unwrap_or(1),
+            None => std::process::id().wrapping_add(SESSIONS.fetch_add(1, Ordering::Relaxed)),
+        };
         self.join_as(pid, group).await
     }
 

@@ -3,7 +3,7 @@
 use std::fs::{self, DirBuilder, File, Metadata, OpenOptions, Permissions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Mode of files: a configuration contains the passwords of fence devices.
 const FILE_MODE: u32 = 0o600;
@@ -159,19 +159,6 @@ pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Resu
         let _ = fs::remove_file(&new);
         with_path(path, &error)
     })
-}
-
-/// Renames a damaged file to an unused name: `a.xml` to `a.damaged-1.xml`.
-pub(crate) fn set_aside(path: &Path) -> io::Result<PathBuf> {
-    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
-    let extension = path.extension().map(|end| end.to_string_lossy());
-    let extension = extension.map_or(String::new(), |end| format!(".{end}"));
-    let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
-    let is_free = |path: &PathBuf| fs::symlink_metadata(path).is_err();
-    let free = (1..u32::MAX).map(name).find(is_free);
-    let aside = free.unwrap_or_else(|| name(u32::MAX));
-    fs::rename(path, &aside).map_err(|error| with_path(&aside, &error))?;
-    Ok(aside)
 }
 
 pub(crate) fn ignore_missing(result: io::Result<()>) -> io::Result<()> {

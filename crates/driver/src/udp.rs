@@ -20,7 +20,7 @@ use ringwright_node::{Config, LinkHint, NodeId, Target};
 pub use send_thread::SendThread;
 use unicast::Unicast;
 
-use crate::{Alarm, Batch, Counters, Socket, Transport};
+use crate::{Alarm, Batch, Counters, Socket, Transport, host};
 
 /// The nodes of a cluster, connected by UDP.
 #[derive(Clone, Debug)]
@@ -75,7 +75,8 @@ impl Transport for Udp {
     type Socket = UdpSocket;
 
     async fn bind(&mut self) -> io::Result<UdpSocket> {
-        let kind = match self.group {
+        // A simulated network has no multicast, so each node gets its own copy.
+        let kind = match self.group.filter(|_| host::simulated().is_none()) {
             None => Kind::Unicast(Box::new(Unicast::bind(self)?)),
             Some(group) => Kind::Multicast(Box::new(Multicast::bind(self, group)?)),
         };

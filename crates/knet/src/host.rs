@@ -60,6 +60,8 @@ pub(crate) struct Host {
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
+    /// True if a part of a long message has arrived since then.
+    pub(crate) is_sending: bool,
     /// Pings through a relay: those without an answer, when the last one left, and when the last answered one did.
     pub(crate) relay_questions: Questions,
     pub(crate) relay_asked: Option<Instant>,
@@ -82,6 +84,7 @@ impl Host {
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,
             checked: None,
+            is_sending: false,
             relay_questions: Questions::default(),
             relay_asked: None,
             relay_answered: None,

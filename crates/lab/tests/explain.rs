@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use ringwright_sims::timeline::Outcome;
 use serde_json::Value;
 
 fn explain(args: &[&str]) -> Output {
@@ -31,11 +32,12 @@ fn refused(args: &[&str]) -> (i32, String) {
 }
 
 #[test]
-fn report_shows_interface_first_with_remedies() {
+fn report_shows_the_second_owner_first_with_remedies() {
     let output = text(&["--symptom", "alone=master1", "--as", "2.4.3", "report.conf"]);
     for line in [
         "Why is primary sometimes missing from the ring of the others?",
-        "1. A: interface reconfigured under a running corosync",
+        "1. B: a second owner of the node's address",
+        "2. A: interface reconfigured under a running corosync",
         "error two-node:",
         "None of ",
         "splits the quorum.",
@@ -86,7 +88,7 @@ fn replay_line_gives_reported_outcome() {
     let output = explain(&[&FEW[..], &question, &["report.conf"]].concat());
     let found: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     let best = &found["answers"][0]["ranked"][0];
-    assert_eq!(best["cause"], "A");
+    assert_eq!(best["cause"], "B");
     let shortest = &best["shortest"];
     let run = Command::new(env!("CARGO_BIN_EXE_ringwright-lab"))
         .args(["sim", "run", "--as", "2.4.3", "--conf"])
@@ -96,10 +98,12 @@ fn replay_line_gives_reported_outcome() {
         .output()
         .expect("the command");
     let output = String::from_utf8(run.stdout).expect("text");
-    assert!(
-        output.contains(shortest["views"].as_str().expect("views")),
-        "{output}"
-    );
+    let views: Outcome = shortest["views"]
+        .as_str()
+        .expect("views")
+        .parse()
+        .expect("an outcome");
+    assert!(output.contains(&views.words()), "{output}");
 }
 
 #[test]
@@ -107,7 +111,7 @@ fn short_answer_fits_terminal() {
     let output = explain(&["--symptom", "alone=master1", "--as", "2.4.3", "report.conf"]);
     let output = String::from_utf8(output.stdout).expect("text");
     assert!(
-        output.starts_with("Cause  The interface of primary is taken down"),
+        output.starts_with("Cause  Another machine has the address of primary"),
         "{output}"
     );
     let lines: Vec<&str> = output.lines().collect();
@@ -117,6 +121,26 @@ fn short_answer_fits_terminal() {
     );
     for (line, part) in lines.iter().zip(["Cause", "Check", "Do", "Sure", "Why"]) {
         assert!(line.starts_with(part), "{output}");
+    }
+}
+
+#[test]
+fn the_file_alone_gives_the_same_answer_in_the_terminal_and_on_the_page() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let page = dir.path().join("page.html");
+    let output = explain(
+        &[
+            &FEW[..],
+            &["--html", page.to_str().expect("text"), "report.conf"],
+        ]
+        .concat(),
+    );
+    let output = String::from_utf8(output.stdout).expect("text");
+    let page = fs::read_to_string(page).expect("a page");
+    for answer in [output, page] {
+        let [cause, two_node] =
+            ["Another machine has the address", "two_node"].map(|it| answer.find(it));
+        assert!(cause.is_some() && cause < two_node, "{answer}");
     }
 }
 

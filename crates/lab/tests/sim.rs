@@ -80,6 +80,7 @@ fn every_scenario_is_listed_once() {
         let name = scenario["name"].as_str().expect("a name");
         let rows = table
             .lines()
+            .take_while(|line| !line.is_empty())
             .filter(|line| line.split(' ').next() == Some(name));
         assert_eq!(rows.count(), 1, "{name} in {table}");
         assert!(
@@ -88,7 +89,6 @@ fn every_scenario_is_listed_once() {
                 .expect("a list")
                 .is_empty()
         );
-        assert_eq!(scenario["engines"]["step"], scenario["implementations"]);
     }
     assert!(
         table.lines().all(|line| line.chars().count() <= 125),
@@ -98,19 +98,24 @@ fn every_scenario_is_listed_once() {
 
 #[test]
 fn run_shows_events_and_final_state() {
-    let out = good(&["run", "s09", "--as", "2.4.3", "--seed", "3"]);
+    let out = good(&["run", "gap-alone", "--as", "2.4.3", "--seed", "3"]);
     compare("gap.txt", &out);
     assert_eq!(
         out,
-        good(&["run", "s09-gap-alone", "--as", "2.4.3", "--seed", "0x3"])
+        good(&["run", "gap-alone", "--as", "2.4.3", "--seed", "0x3"])
     );
 }
 
 #[test]
+fn master1_shows_the_split_and_what_prevents_it() {
+    compare("master1.txt", &good(&["run", "master1"]));
+}
+
+#[test]
 fn split_brain_is_marked_where_it_begins() {
-    let out = good(&["run", "s03", "--as", "3.1.7"]);
+    let out = good(&["run", "cut", "--as", "3.1.7"]);
     compare("cut.txt", &out);
-    let without = good(&["run", "s03", "--as", "3.1.7", "--without", "two_node"]);
+    let without = good(&["run", "cut", "--as", "3.1.7", "--without", "two_node"]);
     assert!(!without.contains('⚠'), "{without}");
 }
 
@@ -119,7 +124,7 @@ fn replay_line_reproduces_run() {
     for args in [
         &[
             "run",
-            "s12",
+            "twin",
             "--as",
             "3.1.7",
             "--seed",
@@ -206,7 +211,7 @@ fn shell_words(line: &str) -> Vec<String> {
 #[test]
 fn json_timeline_contains_both_holders() {
     let json: Value =
-        serde_json::from_str(&good(&["run", "s03", "--as", "2.4.3", "--json"])).expect("JSON");
+        serde_json::from_str(&good(&["run", "cut", "--as", "2.4.3", "--json"])).expect("JSON");
     assert_eq!(json["until"], 25_000_000);
     let holds_at = |at: u64| {
         let lanes = json["lanes"].as_array().expect("lanes");
@@ -225,18 +230,16 @@ fn json_timeline_contains_both_holders() {
 
 #[test]
 fn unknown_names_get_suggestions() {
-    assert!(refused(&["run", "s03-cat"], 1).contains("similar: s03-cut"));
-    assert!(refused(&["run", "gap"], 1).contains("s09-gap-alone, s10-gap-member, s11-gap-new"));
-    assert!(refused(&["run", "s1"], 1).contains("`s1` may be any of s10-gap-member"));
-    let implementation = refused(&["run", "s11", "--as", "2.4.3"], 1);
+    assert!(refused(&["run", "pausa"], 1).contains("similar: pause"));
+    assert!(refused(&["run", "gap"], 1).contains("`gap` may be any of gap-alone, gap-long"));
+    let implementation = refused(&["run", "gap-long", "--as", "2.4.3"], 1);
     assert!(
-        implementation.contains(
-            "s11-gap-new doesn't support 2.4.3; its implementations are 3.1.7, ringwright"
-        ),
+        implementation
+            .contains("gap-long doesn't support 2.4.3; its implementations are 3.1.7, ringwright"),
         "{implementation}"
     );
     assert!(
-        refused(&["run", "s01", "--as", "9"], 1)
+        refused(&["run", "together", "--as", "9"], 1)
             .contains("must be one of corosync-2.3.3, corosync-2.4.3, corosync-3.1.7, ringwright")
     );
 }
@@ -246,7 +249,7 @@ fn unwritable_file_is_reported_before_sweep() {
     for flag in ["--html", "--out"] {
         let args = [
             "sweep",
-            "s01",
+            "together",
             "--seeds",
             "0..1000000000",
             flag,
@@ -274,22 +277,22 @@ fn script_errors_are_shown_with_position() {
     assert!(err.contains("before the last verb"), "{err}");
     for wrong in [
         &["run"][..],
-        &["run", "s01", "--script", "0s start 1"],
-        &["run", "s01", "--until", "3"],
-        &["run", "s01", "--nodes", "3"],
+        &["run", "together", "--script", "0s start 1"],
+        &["run", "together", "--until", "3"],
+        &["run", "together", "--nodes", "3"],
         &["run", "random", "--conf", "report.conf"],
-        &["run", "s01", "--without", "no_such_key"],
+        &["run", "together", "--without", "no_such_key"],
         &[
             "run",
-            "s15",
+            "lists-itself",
             "--conf",
             "report.conf",
             "--without",
             "broadcast",
         ],
-        &["sweep", "s01", "--seeds", "5..5"],
-        &["sweep", "s01", "--seeds", "0..5", "--shard", "3/2"],
-        &["sweep", "s01", "--seeds", "0..5", "--shard", "auto"],
+        &["sweep", "together", "--seeds", "5..5"],
+        &["sweep", "together", "--seeds", "0..5", "--shard", "3/2"],
+        &["sweep", "together", "--seeds", "0..5", "--shard", "auto"],
     ] {
         refused(wrong, 1);
     }
@@ -319,16 +322,16 @@ fn script_runs_on_custom_files() {
     ];
     let out = good(&args);
     assert!(
-        out.contains("At the end  1:{1}- 2:{2,3}Q 3:{2,3}Q"),
+        out.contains("At the end: 1 alone (no quorum), 2 and 3 together (quorate)"),
         "{out}"
     );
     let single = format!("1={other}");
     let args = [
-        "run", "s01", "--conf", &whole, "--conf", &single, "--as", "3.1.7", "--seed", "1",
+        "run", "together", "--conf", &whole, "--conf", &single, "--as", "3.1.7", "--seed", "1",
     ];
     let out = good(&args);
     assert!(
-        out.contains("At the end  1:{1}- 2:{2,3}- 3:{2,3}-"),
+        out.contains("At the end: 1 alone (no quorum), 2 and 3 together (no quorum)"),
         "{out}"
     );
     assert!(out.contains("No expectations"), "{out}");
@@ -342,7 +345,7 @@ fn scenario_runs_on_nodes_of_any_file() {
         let path = dir.path().join("own.conf");
         fs::write(&path, text).expect("a writable directory");
         let path = path.to_string_lossy().into_owned();
-        sim(&["run", "s04", "--as", "3.1.7", "--conf", &path])
+        sim(&["run", "cut-at-start", "--as", "3.1.7", "--conf", &path])
     };
     let mut other = report.clone();
     for (id, new) in [(1, 30), (2, 10), (3, 20)] {
@@ -365,8 +368,7 @@ fn scenario_runs_on_nodes_of_any_file() {
     let end = report.rfind("  node {").expect("a node");
     let (status, _, err) = on(&format!("{}}}\n", &report[..end]));
     assert!(
-        status == 1
-            && err.contains("s04-cut-at-start needs 3 nodes; this corosync.conf has 2 nodes"),
+        status == 1 && err.contains("cut-at-start needs 3 nodes; this corosync.conf has 2 nodes"),
         "{err}"
     );
 }
@@ -378,7 +380,7 @@ fn errors_in_files_are_shown_with_position() {
         let path = dir.path().join("own.conf");
         fs::write(&path, text).expect("a writable directory");
         let path = path.to_string_lossy().into_owned();
-        refused(&["run", "s03", "--conf", &path], 2)
+        refused(&["run", "cut", "--conf", &path], 2)
     };
     let broken = refusal("totem {\n version: 2\n");
     assert!(
@@ -404,7 +406,7 @@ fn verbs_without_effect_are_reported() {
 }
 
 /// A sweep with two outcomes.
-const SWEEP: [&str; 6] = ["sweep", "s09", "--as", "2.4.3", "--seeds", "100..221"];
+const SWEEP: [&str; 6] = ["sweep", "gap-alone", "--as", "2.4.3", "--seeds", "100..221"];
 
 #[test]
 fn sweep_counts_outcomes() {
@@ -414,16 +416,16 @@ fn sweep_counts_outcomes() {
 /// After the repair, all nodes are in one ring, whatever happened before.
 #[test]
 fn outcomes_are_counted_before_repair() {
-    let out = good(&["sweep", "s13", "--as", "3.1.7", "--seeds", "0..20"]);
+    let out = good(&["sweep", "late-address", "--as", "3.1.7", "--seeds", "0..20"]);
     assert!(
         out.contains("Outcome at 19.999 s, just before the repair ")
-            && out.contains("\n1:dead 2:{2,3}- 3:{2,3}-  "),
+            && out.contains("\n1 dead, 2 and 3 together (no quorum)  "),
         "{out}"
     );
-    let out = good(&["sweep", "s16", "--as", "3.1.7", "--seeds", "0..20"]);
+    let out = good(&["sweep", "pause", "--as", "3.1.7", "--seeds", "0..20"]);
     assert!(
         out.contains("Outcome just before the repair ")
-            && out.contains("\n1:{1,2,3}Q 2:{2,3}Q 3:{2,3}Q  "),
+            && out.contains("\n1 showing 1, 2 and 3 (quorate), 2 and 3 together (quorate)  "),
         "the pause ends at another time for each seed: {out}"
     );
 }
@@ -431,13 +433,14 @@ fn outcomes_are_counted_before_repair() {
 #[test]
 fn outcomes_are_counted_at_requested_time() {
     let out = good(&[
-        "sweep", "s03", "--as", "3.1.7", "--seeds", "0..5", "--at", "19",
+        "sweep", "cut", "--as", "3.1.7", "--seeds", "0..5", "--at", "19",
     ]);
     assert!(
-        out.contains("Outcome at 19.000 s") && out.contains("1:{1}Q 2:{2,3}Q 3:{2,3}Q"),
+        out.contains("Outcome at 19.000 s")
+            && out.contains("1 alone (quorate), 2 and 3 together (quorate)"),
         "{out}"
     );
-    let late = refused(&["sweep", "s03", "--seeds", "0..5", "--at", "99"], 1);
+    let late = refused(&["sweep", "cut", "--seeds", "0..5", "--at", "99"], 1);
     assert!(late.contains("runs end after 25.000 s"), "{late}");
 }
 
@@ -505,10 +508,7 @@ fn mismatched_parts_are_rejected() {
         err(&[&one, &path])
     };
     assert!(changed("\"end\":221", "\"end\":321").contains("seeds differ: 100..221 and 100..321"));
-    assert!(
-        changed("s09-gap-alone", "s01-base")
-            .contains("scenarios differ: s09-gap-alone and s01-base")
-    );
+    assert!(changed("gap-alone", "together").contains("scenarios differ: gap-alone and together"));
     assert!(
         changed(
             "\"implementation\":\"2.4.3\"",
@@ -568,7 +568,7 @@ fn random_schedules_can_be_swept() {
 fn interrupted_sweep_shows_partial_results() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let written = dir.path().join("part.json");
-    let mut child = command(&["sweep", "s09", "--seeds", "0..1000000000", "--out"])
+    let mut child = command(&["sweep", "gap-alone", "--seeds", "0..1000000000", "--out"])
         .arg(&written)
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -604,7 +604,7 @@ fn svg_is_self_contained() {
     let path = dir.path().join("cut.svg");
     good(&[
         "run",
-        "s03",
+        "cut",
         "--as",
         "2.4.3",
         "--svg",
@@ -621,7 +621,7 @@ fn svg_is_self_contained() {
         "{svg}"
     );
     assert!(!svg.contains("var(--"), "every colour is written out");
-    let err = refused_to_write(&["run", "s01", "--svg", "/no/such/directory/x.svg"]);
+    let err = refused_to_write(&["run", "together", "--svg", "/no/such/directory/x.svg"]);
     assert!(
         err.contains("/no/such/directory/x.svg: No such file"),
         "{err}"

@@ -70,11 +70,7 @@ impl Manager {
         let Some(Leaving { since, held, .. }) = &self.leaving else {
             return false;
         };
-        let is_announced = self
-            .shared
-            .nodes
-            .get(&self.me)
-            .is_none_or(|own| own.attributes.contains_key("shutdown"));
+        let is_announced = self.has_announced_leave();
         let waited = self.now.since(*since);
         // Other nodes may be busy for a long time.
         let is_taken_over = || !self.dirty && !held.iter().any(|id| self.is_at_work_on(id));
@@ -98,7 +94,17 @@ impl Manager {
             && waited >= LEFT
             && self.local.is_idle()
             && self.own.holdings().all(|id| intent::is_unmanaged(base, id));
-        idle || is_stranded || waited >= ESCALATION
+        // A ring that keeps changing carries no announcement. Leases end by themselves.
+        let is_unheard = !is_announced
+            && waited >= HANDOVER
+            && self.local.is_idle()
+            && self.own.holdings().all(|id| self.leases.is_held(id));
+        idle || is_stranded || is_unheard || waited >= ESCALATION
+    }
+
+    fn has_announced_leave(&self) -> bool {
+        let own = self.shared.nodes.get(&self.me);
+        own.is_none_or(|own| own.attributes.contains_key("shutdown"))
     }
 
     /// Refuses changes from now on, since this node leaves the ring. Until then agents may set attributes while they stop.
@@ -122,7 +128,12 @@ impl Manager {
         let leaving = self.leaving.as_ref();
         let waits = leaving.is_some_and(|leaving| self.now.since(leaving.since) >= LEFT);
         let is_idle = self.transition.is_none() && !self.dirty && self.local.is_idle();
-        if !waits || !is_idle || self.can_leave() || !self.is_quorate() {
+        if !waits
+            || !is_idle
+            || !self.has_announced_leave()
+            || self.can_leave()
+            || !self.is_quorate()
+        {
             return None;
         }
         let is_stuck = |id: &&str| {

@@ -246,10 +246,10 @@ impl Local {
         ended
     }
 
-    /// Drops jobs that haven't started. Returns their transition steps.
-    pub(super) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
+    /// Drops the jobs that haven't started, and returns them.
+    pub(super) fn drop_waiting(&mut self) -> VecDeque<Job> {
         self.gate_at = None;
-        self.waiting.drain(..).filter_map(|job| job.step).collect()
+        core::mem::take(&mut self.waiting)
     }
 
     /// Drops a queued start that isn't part of a transition.

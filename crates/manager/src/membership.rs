@@ -167,7 +167,7 @@ impl Manager {
             joined,
             ..
         } = configuration;
-        self.ring = *ring_id;
+        self.vouching.previous = core::mem::replace(&mut self.ring, *ring_id);
         if self.ring_members.len() > 1 {
             self.ring_since = now;
         }
@@ -303,7 +303,7 @@ impl Manager {
         self.unfinished.clear();
         self.clean_up();
         self.recheck = None;
-        self.local.drop_waiting();
+        self.drop_waiting();
         self.clear_outbox();
         self.review_fencing();
         self.void_tickets(&members);

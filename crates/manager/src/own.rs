@@ -266,6 +266,19 @@ impl Manager {
         }
     }
 
+    /// Drops the jobs that haven't started, and returns their transition steps. No plan would repeat a start in place, as all members
+    /// believe that the resource runs here. So it counts as found again, and the next renewal starts it.
+    pub(super) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
+        let dropped = self.local.drop_waiting();
+        for job in dropped.iter().filter(|job| job.step.is_none()) {
+            let resource = &job.action.resource;
+            if job.action.operation == Operation::Start && !self.suspended.contains(resource) {
+                self.leases.hold(resource, None);
+            }
+        }
+        dropped.into_iter().filter_map(|job| job.step).collect()
+    }
+
     /// Handles a resource that was lost before its lease expired, with the result that its next monitor would have.
     fn on_taken_away(&mut self, resource: &str) {
         let reason = "it was removed from outside the cluster";

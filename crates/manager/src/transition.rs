@@ -104,7 +104,7 @@ impl Manager {
         };
         transition.abandon(why);
         // Actions that this node hasn't started are no longer needed.
-        for step in self.local.drop_waiting() {
+        for step in self.drop_waiting() {
             self.send(&Message::Report(Report {
                 step: Some(step),
                 ..Report::default()

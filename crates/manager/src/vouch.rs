@@ -89,6 +89,8 @@ pub(super) struct Vouching {
     is_suspended: bool,
     /// The requests of the last lease, oldest first: answers may take longer than the time between two.
     requests: VecDeque<Request>,
+    /// The ring that this node had installed before the present one.
+    pub(super) previous: RingId,
     /// When this node last vouched for each holder.
     promises: BTreeMap<NodeId, Instant>,
     datagrams: VecDeque<(NodeId, Bytes)>,
@@ -137,14 +139,19 @@ impl Manager {
 
     /// Handles a datagram from another manager. Returns false if the datagram isn't from a manager.
     ///
-    /// A member vouches until it installs its next ring, however long that takes to form, unless it wants that ring without the holder.
+    /// A member vouches until it installs a ring without the holder, however long that takes to form, or wants one.
     pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
         let Some(datagram) = Datagram::decode(datagram) else {
             return false;
         };
         self.now = now;
         let Datagram { from, number, .. } = datagram;
-        if datagram.ring != self.ring || !self.members().contains(&from) {
+        // Members install a ring one after the other, as its token reaches them: the holder may be a ring ahead, or one behind.
+        let is_adjacent =
+            datagram.ring.seq > self.ring.seq || datagram.ring == self.vouching.previous;
+        let is_with_us = datagram.ring == self.ring
+            || !datagram.is_answer && is_adjacent && self.ring_members.contains(&from);
+        if !is_with_us || !self.members().contains(&from) {
             return true;
         }
         if datagram.is_answer {

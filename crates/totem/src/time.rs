@@ -36,6 +36,7 @@ impl Add<Duration> for Instant {
     type Output = Self;
 
     /// Saturates instead of wrapping.
+    #[inline]
     fn add(self, d: Duration) -> Self {
         Self(
             self.0
@@ -47,6 +48,7 @@ impl Add<Duration> for Instant {
 impl Sub for Instant {
     type Output = Duration;
 
+    #[inline]
     fn sub(self, earlier: Self) -> Duration {
         self.since(earlier)
     }

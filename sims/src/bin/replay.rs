@@ -5,20 +5,26 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use ringwright_sims::narrate::{Detail, story};
-use ringwright_sims::{Step, World, run, schedule};
+use ringwright_sims::scenario::Engine;
+use ringwright_sims::schedule::Schedule;
+use ringwright_sims::{Step, Turmoil, World, run};
 
 const USAGE: &str = "\
 usage: replay --seed SEED [--nodes N] [-v | -vv]   shows the run of one seed
-       replay --seeds FROM..TO [--nodes N] [--failures MAX]
+       replay --seeds FROM..TO [--nodes N] [--failures MAX] [--except SEED,…]
                                                    runs all of these, and stops after MAX failures
-A number may be hexadecimal, as 0x5eed.";
+A number may be hexadecimal, as 0x5eed. --engine turmoil runs the production code instead of the event queue.
+--schedule harsh draws a slow world with a floating address first, in which a healthy majority has to go on serving.";
 
 struct Options {
     seeds: std::ops::Range<u64>,
     sweep: bool,
     nodes: Option<u32>,
     failures: u64,
+    except: Vec<u64>,
     detail: Detail,
+    engine: Engine,
+    schedule: Schedule,
 }
 
 fn main() -> ExitCode {
@@ -26,10 +32,11 @@ fn main() -> ExitCode {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
-    let good = if options.sweep {
-        sweep(&options)
-    } else {
-        replay(&options)
+    let good = match (options.engine, options.sweep) {
+        (Engine::Step, true) => sweep::<Step>(&options),
+        (Engine::Step, false) => replay::<Step>(&options),
+        (Engine::Turmoil, true) => sweep::<Turmoil>(&options),
+        (Engine::Turmoil, false) => replay::<Turmoil>(&options),
     };
     match good {
         Ok(true) => ExitCode::SUCCESS,
@@ -44,7 +51,10 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
         sweep: false,
         nodes: None,
         failures: u64::MAX,
+        except: Vec::new(),
         detail: Detail::Rings,
+        engine: Engine::Step,
+        schedule: Schedule::Random,
     };
     while let Some(argument) = arguments.next() {
         match argument.as_str() {
@@ -60,6 +70,15 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
             }
             "--nodes" => options.nodes = Some(u32::try_from(number(&arguments.next()?)?).ok()?),
             "--failures" => options.failures = number(&arguments.next()?)?,
+            "--except" => {
+                options.except = arguments
+                    .next()?
+                    .split(',')
+                    .map(number)
+                    .collect::<Option<_>>()?;
+            }
+            "--engine" => options.engine = arguments.next()?.parse().ok()?,
+            "--schedule" => options.schedule = arguments.next()?.parse().ok()?,
             "-v" => options.detail = Detail::Phases,
             "-vv" => options.detail = Detail::Messages,
             _ => return None,
@@ -75,14 +94,17 @@ fn number(text: &str) -> Option<u64> {
     }
 }
 
-fn replay(options: &Options) -> io::Result<bool> {
+fn replay<W: World>(options: &Options) -> io::Result<bool> {
     let seed = options.seeds.start;
-    let plan = schedule::draw(seed, options.nodes);
-    let mut world = Step::new(&plan.settings);
+    let plan = options.schedule.draw(seed, options.nodes);
+    let mut world = W::new(&plan.settings);
     // The story is printed even if a node panics.
     let run = std::panic::AssertUnwindSafe(|| run::run(&mut world, &plan));
     let result = std::panic::catch_unwind(run);
     let mut out = io::stdout().lock();
+    if let Some(service) = &plan.service {
+        writeln!(out, "{}", service.world)?;
+    }
     write!(out, "{}", story(world.history(), options.detail))?;
     match result {
         Ok(Ok(passed)) => {
@@ -108,17 +130,21 @@ fn replay(options: &Options) -> io::Result<bool> {
     clippy::disallowed_methods,
     reason = "measures the speed of a sweep; no run sees it"
 )]
-fn sweep(options: &Options) -> io::Result<bool> {
+fn sweep<W: World>(options: &Options) -> io::Result<bool> {
     let (mut run, mut failed) = (0_u64, 0_u64);
     let mut rounds = [0_u64; run::ROUNDS_MAX as usize + 1];
     let (mut together, mut settled) = (Slowest::default(), Slowest::default());
     let mut out = io::stdout().lock();
     let started = Instant::now();
-    for seed in options.seeds.clone() {
+    for seed in options
+        .seeds
+        .clone()
+        .filter(|it| !options.except.contains(it))
+    {
         run += 1;
-        match run::seed(seed, options.nodes) {
+        match run::seed::<W>(options.schedule, seed, options.nodes) {
             Ok(passed) => {
-                rounds[passed.rounds as usize] += 1;
+                rounds[passed.rounds.min(run::ROUNDS_MAX) as usize] += 1;
                 together.add(passed.together_after, seed);
                 settled.add(passed.settled_after, seed);
             }

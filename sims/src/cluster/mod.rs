@@ -26,7 +26,7 @@ const TIME_LIMIT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Nodes 1 to n, each with process 1 in one group. A failed expectation panics with the story so far. On drop, all of the world's
-/// [`SAFETY`](World::SAFETY) properties must hold. Inside [`seeds`](crate::seeds()), a failure also prints the line that replays it.
+/// [`SAFETY`](crate::check::SAFETY) properties must hold. Inside [`seeds`](crate::seeds()), a failure also prints the line that replays it.
 #[derive(Debug)]
 pub struct Cluster<W: World = Step> {
     world: W,
@@ -72,15 +72,6 @@ impl Cluster {
         self.freeze(node).isolate(&[node]).pass(time);
         self.world.set_clock_back(NodeId(node), time);
         self.heal().resume(node)
-    }
-
-    /// Lets a machine run corosync 3.1.7 from its next start on.
-    ///
-    /// # Panics
-    /// Panics if the settings have no setup.
-    pub fn change_to_corosync(&mut self, node: u32) -> &mut Self {
-        self.world.change_to_corosync(NodeId(node));
-        self.remove_manager(node)
     }
 }
 
@@ -275,12 +266,11 @@ impl<W: World> Cluster<W> {
         true
     }
 
-    /// Checks the world's [`SAFETY`](World::SAFETY) properties, and returns the first violation instead of panicking with it on
+    /// Checks the [`SAFETY`](check::SAFETY) properties, and returns the first violation instead of panicking with it on
     /// drop.
     pub fn verdict(&mut self) -> Result<(), Violation> {
         self.is_checked = true;
-        let mut checkers = W::SAFETY.iter();
-        checkers.try_for_each(|check| check(self.world.history(), &self.settings))
+        check::safety(self.world.history(), &self.settings)
     }
 
     /// Returns the messages that a node delivered in its current or last life, in order.

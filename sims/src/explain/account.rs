@@ -11,7 +11,7 @@ use super::{Fault, Question, Remedy};
 use crate::scenario::{Case, Run};
 use crate::step::Step;
 use crate::sweep::Tally;
-use crate::timeline::Outcome;
+use crate::timeline::{Outcome, View};
 
 /// The maximum number of times that a service manager restarts a daemon in one schedule.
 const RESTARTS_MAX: usize = 8;
@@ -58,6 +58,12 @@ impl Account {
         };
         least(&mut self.lasting, other.lasting);
         least(&mut self.passing, other.passing);
+    }
+
+    /// Returns true if a node's daemon has ended in some run.
+    pub(super) fn ends_daemon(&self, node: u32) -> bool {
+        let mut views = self.outcomes.keys().map(|outcome| outcome.0.get(&node));
+        views.any(|view| view == Some(&View::Dead))
     }
 
     /// Returns the outcomes, the most frequent first.

@@ -8,14 +8,14 @@
 //! let setup = Setup::from_conf(REPORT, Implementation::Corosync2_4_3, &Default::default()).unwrap();
 //! let question = Question::new(setup, Some(Symptom::Alone(1)), 20);
 //! let answer = explain(&question, &|_, _| ());
-//! assert_eq!(answer.ranked[0].fault.cause, Cause::InterfaceGap);
+//! assert_eq!(answer.ranked[0].fault.cause, Cause::SecondOwner);
 //! ```
 //!
 //! A **fault** is a class of schedules with one cause; a seed selects one of them. Classes are ranked by how well they fit the
 //! observed symptom, by these criteria in order: whether the symptom occurs at all; whether it comes and goes with one fixed
 //! configuration, as that is the usual reason to ask; for knet, how many public reports had this cause; whether the fault itself
-//! singles out the node; how little it takes; and how often the symptom occurs. [`Question::steady`] reverses the second criterion,
-//! and evidence comes before all of them.
+//! singles out the node; how little it takes; whether a node that is alone still runs; and how often the symptom occurs.
+//! [`Question::steady`] reverses the second criterion, and evidence comes before all of them.
 
 mod account;
 mod cause;
@@ -333,6 +333,8 @@ fn fit(question: &Question, fault: &Fault, account: &Account) -> impl Ord + use<
     } else {
         u8::from(!question.ruled_out.contains(&fault.cause))
     };
+    let is_ended =
+        matches!(question.symptom, Some(Symptom::Alone(node)) if account.ends_daemon(node));
     (
         evidence,
         share > 0,
@@ -343,7 +345,12 @@ fn fit(question: &Question, fault: &Fault, account: &Account) -> impl Ord + use<
             0
         },
         singles_out(question, fault),
-        std::cmp::Reverse(fault.circumstance),
+        // A daemon that has ended is only missing. That is worth a mishap, and not as much as a wrong file.
+        std::cmp::Reverse(match fault.circumstance {
+            Circumstance::Ordinary if is_ended => Circumstance::Mishap,
+            circumstance => circumstance,
+        }),
+        !is_ended,
         share,
         permille(account.counts.passing, account.counts.runs),
         std::cmp::Reverse(fault.cause),

@@ -2,11 +2,13 @@
 //! the network between the machines.
 
 mod clock;
+mod flight;
 mod interface;
 mod kernel;
 mod losses;
 mod neighbours;
 mod network;
+mod paths;
 mod socket;
 mod traffic;
 
@@ -15,10 +17,12 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use clock::Clock;
+pub(crate) use flight::Flights;
+pub use flight::{Flight, FlightKind};
 pub use interface::Interface;
-pub(crate) use kernel::Kernel;
+pub(crate) use kernel::{Held, Kernel};
 pub use losses::{Cause, Losses, SLOT};
-pub use network::{Arrival, Flight, FlightKind, Network};
+pub use network::{Arrival, Network};
 pub use socket::{Bound, Seal, Socket};
 pub use traffic::{Amount, Traffic};
 

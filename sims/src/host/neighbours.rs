@@ -38,6 +38,17 @@ impl Neighbours {
         self.0.insert(address, Entry { owner, silent });
     }
 
+    /// Returns the machine that owns an address, if it answered when it was last used.
+    pub(super) fn answering(&self, address: IpAddr) -> Option<NodeId> {
+        match self.0.get(&address)? {
+            Entry {
+                owner: Owner::Machine(node),
+                silent: None,
+            } => Some(*node),
+            _ => None,
+        }
+    }
+
     /// Returns the known owner, unless it has timed out.
     pub(super) fn known(
         &mut self,

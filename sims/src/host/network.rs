@@ -8,50 +8,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_config::network;
 use ringwright_node::{Instant, NodeId, Target};
-use ringwright_totem::wire::Kind;
 
+use super::flight::{Flight, FlightKind};
 use super::losses::{Cause, Losses};
 use super::neighbours::{Neighbours, Owner};
-use super::{Bound, Interface, Seal, Socket, Traffic};
+use super::paths::{Fate, Paths};
+use super::{Bound, Interface, Socket, Traffic};
 use crate::rng::Rng;
 use crate::script::{Link, Verb};
 
-/// With a longer delay, timers may expire although nothing is lost.
-const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
-
-/// A datagram in flight.
-#[derive(Clone, Debug)]
-pub struct Flight {
-    /// The machine that sent it.
-    pub from: NodeId,
-    /// The destination machine.
-    pub to: NodeId,
-    /// The source address.
-    pub source: IpAddr,
-    /// The destination address.
-    pub destination: IpAddr,
-    /// The destination port.
-    pub port: u16,
-    /// The seal of its payload.
-    pub seal: Seal,
-    /// The payload.
-    pub bytes: Bytes,
-    /// The kind of packet.
-    pub kind: FlightKind,
-}
-
-/// The kinds of packets between hosts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FlightKind {
-    /// A daemon's datagram.
-    Datagram,
-    /// A report that a datagram to the sender's address was refused.
-    Refusal,
-    /// A ping.
-    Ping,
-    /// The answer to a ping.
-    Pong,
-}
+/// The number of packets that wait for a machine that stands still; more are dropped.
+const WAITING_MAX: usize = 1000;
 
 /// The result of an arrival.
 #[derive(Clone, Debug)]
@@ -71,8 +38,12 @@ pub enum Arrival {
 struct Station {
     interface: Interface,
     neighbours: Neighbours,
+    /// Decides which of two owners answers it first, so that a seed has the same races whatever the daemons send.
+    races: Rng,
     /// The sockets of the running daemon.
     sockets: Vec<Socket>,
+    /// The packets that wait while the machine stands still; `None` while it runs.
+    waiting: Option<Vec<Flight>>,
 }
 
 impl Station {
@@ -89,12 +60,7 @@ pub struct Network {
     stations: BTreeMap<NodeId, Station>,
     /// Addresses that a machine outside the cluster also has.
     duplicate_addresses: BTreeSet<IpAddr>,
-    links: BTreeMap<(NodeId, NodeId), Link>,
-    /// Links that differ from those in other networks between the same machines, by the network of the receiver's address.
-    specific_links: BTreeMap<(NodeId, NodeId, u64), Link>,
-    /// The arrival time of the last datagram of a link that must not be overtaken.
-    last: BTreeMap<(NodeId, NodeId), Instant>,
-    drops: Vec<(NodeId, Kind, u32)>,
+    paths: Paths,
     losses: Losses,
     traffic: Traffic,
     rng: Rng,
@@ -104,21 +70,20 @@ impl Network {
     /// Creates a perfect network of machines with these addresses.
     #[must_use]
     pub fn new(machines: impl IntoIterator<Item = (NodeId, Vec<IpAddr>)>, seed: u64) -> Self {
-        let station = |(node, addresses)| {
+        let station = |(node, addresses): (NodeId, _)| {
             let station = Station {
                 interface: Interface::new(addresses),
                 neighbours: Neighbours::default(),
+                races: Rng::new(seed.wrapping_mul(2 * u64::from(node.0) + 1)),
                 sockets: Vec::new(),
+                waiting: None,
             };
             (node, station)
         };
         Self {
             stations: machines.into_iter().map(station).collect(),
             duplicate_addresses: BTreeSet::new(),
-            links: BTreeMap::new(),
-            specific_links: BTreeMap::new(),
-            last: BTreeMap::new(),
-            drops: Vec::new(),
+            paths: Paths::default(),
             losses: Losses::default(),
             traffic: Traffic::default(),
             rng: Rng::new(seed),
@@ -136,7 +101,7 @@ impl Network {
         match verb {
             Verb::Link { from, to, link } => self.set_link(from, to, link),
             Verb::Heal => self.heal(),
-            Verb::DropNext { to, kind, count } => self.drops.push((*to, *kind, *count)),
+            Verb::DropNext { to, kind, count } => self.paths.drop_next(*to, *kind, *count),
             Verb::Down(node) => self.change_interface(*node, Interface::down),
             Verb::Flush(node) => self.change_interface(*node, Interface::flush),
             Verb::Up(node) => self.change_interface(*node, Interface::up),
@@ -234,43 +199,36 @@ impl Network {
     fn set_link(&mut self, from: &[NodeId], to: &[NodeId], link: &Link) {
         for (a, b) in from.iter().flat_map(|&a| to.iter().map(move |&b| (a, b))) {
             let Some(place) = link.only else {
-                self.specific_links
-                    .retain(|&(from, to, _), _| (from, to) != (a, b));
-                self.links.insert((a, b), link.clone());
+                self.paths.set((a, b), None, link.clone());
                 continue;
             };
             let addresses = self.interface(b).configured_addresses();
             let address = addresses.get(usize::from(place)).copied();
             if let Some(network) = address.and_then(network) {
-                self.specific_links.insert((a, b, network), link.clone());
+                self.paths.set((a, b), Some(network), link.clone());
             }
         }
     }
 
-    /// Returns the properties of the link that leads to an address.
-    fn link(&self, from: NodeId, to: NodeId, destination: IpAddr) -> Link {
-        let network = network(destination).filter(|_| !self.specific_links.is_empty());
-        let specific = network.and_then(|network| self.specific_links.get(&(from, to, network)));
-        let link = specific.or_else(|| self.links.get(&(from, to)));
-        link.cloned().unwrap_or_default()
-    }
-
     /// Makes all links perfect again, and cancels requested losses.
     pub fn heal(&mut self) {
-        self.links.clear();
-        self.specific_links.clear();
-        self.drops.clear();
+        self.paths.heal();
     }
 
     /// Returns true if all datagrams between the machines arrive soon, once and in order, and no other machine has their addresses.
     #[must_use]
     pub fn is_steady(&self) -> bool {
-        let mut links = self.links.values().chain(self.specific_links.values());
-        let is_steady = |link: &Link| {
-            let altered = link.loss + link.duplicate + link.reorder;
-            altered == 0 && !link.cut && !link.refused && link.delay < DELAY_STEADY_MAX
-        };
-        self.drops.is_empty() && self.duplicate_addresses.is_empty() && links.all(is_steady)
+        self.duplicate_addresses.is_empty() && self.paths.is_steady()
+    }
+
+    /// Lets a machine stand still: whatever arrives for it waits.
+    pub(crate) fn stall(&mut self, node: NodeId) {
+        self.station(node).waiting.get_or_insert_default();
+    }
+
+    /// Ends a [stall](Self::stall), and returns the packets that have waited.
+    pub(crate) fn resume(&mut self, node: NodeId) -> Vec<Flight> {
+        self.station(node).waiting.take().unwrap_or_default()
     }
 
     /// Skips time in which nothing was sent.
@@ -376,8 +334,15 @@ impl Network {
 
     /// Returns the machine that receives datagrams to an address, according to the sender's neighbour table.
     fn owner(&mut self, now: Instant, from: NodeId, address: IpAddr) -> Option<NodeId> {
+        // Nearly always, the owner is known and still has the address.
+        if let Some(node) = self.stations[&from].neighbours.answering(address)
+            && self.stations[&node].interface.is_usable(address)
+        {
+            return Some(node);
+        }
         // One table is modified while all interfaces are read.
         let mut neighbours = std::mem::take(&mut self.station(from).neighbours);
+        let mut races = self.station(from).races.clone();
         let (stations, duplicate_addresses) = (&self.stations, &self.duplicate_addresses);
         let answers = |owner: Owner| match owner {
             Owner::Machine(node) => stations[&node].interface.is_usable(address),
@@ -393,12 +358,13 @@ impl Network {
             let owner = match owners[..] {
                 [] => return None,
                 [owner] => owner,
-                _ => *self.rng.pick(&owners),
+                _ => *races.pick(&owners),
             };
             neighbours.learn(address, owner);
             Some(owner)
         });
-        self.station(from).neighbours = neighbours;
+        let station = self.station(from);
+        (station.neighbours, station.races) = (neighbours, races);
         let cause = match owner {
             Some(Owner::Machine(node)) => return Some(node),
             Some(Owner::Stranger) => Cause::WrongOwner,
@@ -410,57 +376,33 @@ impl Network {
     }
 
     fn fly(&mut self, now: Instant, flight: &Flight, fly: &mut impl FnMut(Instant, Flight)) {
-        let (from, to, bytes) = (flight.from, flight.to, &flight.bytes);
-        let link = self.link(from, to, flight.destination);
-        if link.refused && flight.kind == FlightKind::Datagram {
-            self.losses.count(now, from, to, Cause::Cut);
-            if let Some((at, refusal)) = self.answer(now, flight) {
-                fly(at, refusal);
+        match self.paths.carry(now, flight, &mut self.rng) {
+            Ok(arrivals) => {
+                for at in arrivals.into_iter().flatten() {
+                    fly(at, flight.clone());
+                }
             }
-            return;
-        }
-        let cause = if link.cut {
-            Some(Cause::Cut)
-        } else if bytes.len() > link.len_max {
-            Some(Cause::TooLong)
-        } else if self.rng.chance(link.loss) {
-            Some(Cause::Loss)
-        } else {
-            self.take_requested_drop(to, bytes).then_some(Cause::Chosen)
-        };
-        if let Some(cause) = cause {
-            self.losses.count(now, from, to, cause);
-            return;
-        }
-        let copies = 1 + u32::from(self.rng.chance(link.duplicate));
-        for _ in 0..copies {
-            let mut at = now + link.delay + self.rng.duration(link.jitter);
-            if self.rng.chance(link.reorder) {
-                at = at + self.rng.duration(link.late_max());
-            } else {
-                let previous = self.last.entry((from, to)).or_default();
-                at = at.max(*previous);
-                *previous = at;
+            Err(Fate::Lost(cause)) => self.losses.count(now, flight.from, flight.to, cause),
+            Err(Fate::Refused) => {
+                self.losses.count(now, flight.from, flight.to, Cause::Cut);
+                if let Some((at, refusal)) = self.answer(now, flight) {
+                    fly(at, refusal);
+                }
             }
-            fly(at, flight.clone());
         }
-    }
-
-    fn take_requested_drop(&mut self, to: NodeId, bytes: &[u8]) -> bool {
-        let kind = kind_number(bytes);
-        let drop = self.drops.iter_mut().find(|(receiver, of, count)| {
-            *receiver == to && Some(of.number()) == kind && *count > 0
-        });
-        let Some((_, _, count)) = drop else {
-            return false;
-        };
-        *count -= 1;
-        true
     }
 
     /// Handles the arrival of a datagram, and returns whether the daemon gets it. If no socket is bound, the machine's kernel
     /// refuses it.
     pub fn arrive(&mut self, now: Instant, flight: &Flight) -> Arrival {
+        if let Some(waiting) = &mut self.station(flight.to).waiting {
+            if waiting.len() < WAITING_MAX {
+                waiting.push(flight.clone());
+            } else {
+                self.overflow(now, flight.from, flight.to);
+            }
+            return Arrival::Lost;
+        }
         match flight.kind {
             FlightKind::Datagram => {}
             FlightKind::Refusal | FlightKind::Pong => return self.arrive_back(flight),
@@ -516,29 +458,67 @@ impl Network {
         node: NodeId,
         mut fly: impl FnMut(Instant, Flight),
     ) {
-        for socket in self.sockets(from).to_vec() {
-            if socket.bound == Bound::Closed || !self.interface(from).is_usable(socket.address) {
-                continue;
-            }
-            for &(peer, destination) in &socket.peers {
-                if peer != node || destination == socket.address {
-                    continue;
-                }
-                if let Some(to) = self.owner(now, from, destination) {
-                    let ping = Flight {
-                        from,
-                        to,
-                        source: socket.address,
-                        destination,
-                        port: 0,
-                        seal: socket.seal,
-                        bytes: Bytes::new(),
-                        kind: FlightKind::Ping,
-                    };
-                    self.fly(now, &ping, &mut fly);
-                }
+        let sockets = std::mem::take(&mut self.station(from).sockets);
+        for socket in &sockets {
+            for &(_, destination) in socket.peers.iter().filter(|(peer, _)| *peer == node) {
+                self.ping_from_socket(now, (from, socket), destination, &mut fly);
             }
         }
+        self.station(from).sockets = sockets;
+    }
+
+    fn ping_from_socket(
+        &mut self,
+        now: Instant,
+        (from, socket): (NodeId, &Socket),
+        destination: IpAddr,
+        fly: &mut impl FnMut(Instant, Flight),
+    ) {
+        let is_open =
+            socket.bound != Bound::Closed && self.interface(from).is_usable(socket.address);
+        if is_open
+            && destination != socket.address
+            && let Some(to) = self.owner(now, from, destination)
+        {
+            let ping = Flight {
+                from,
+                to,
+                source: socket.address,
+                destination,
+                port: 0,
+                seal: socket.seal,
+                bytes: Bytes::new(),
+                kind: FlightKind::Ping,
+            };
+            self.fly(now, &ping, fly);
+        }
+    }
+
+    /// Sends a datagram from the socket with the address `source`; without one, a ping.
+    pub(crate) fn send_from(
+        &mut self,
+        now: Instant,
+        (from, source): (NodeId, IpAddr),
+        destination: IpAddr,
+        datagram: Option<&Bytes>,
+        mut fly: impl FnMut(Instant, Flight),
+    ) {
+        let sockets = std::mem::take(&mut self.station(from).sockets);
+        if let Some(socket) = sockets.iter().find(|socket| socket.address == source) {
+            match datagram {
+                Some(it) => self.send_from_socket(now, (from, socket), destination, it, &mut fly),
+                None => self.ping_from_socket(now, (from, socket), destination, &mut fly),
+            }
+        }
+        self.station(from).sockets = sockets;
+    }
+
+    /// Returns true if nothing gets from one machine to the first address of another.
+    pub(crate) fn is_cut(&self, from: NodeId, to: NodeId) -> bool {
+        let address = self.interface(to).configured_addresses().first();
+        let link = address.map(|address| self.paths.link(from, to, *address));
+        let is_up = self.interface(from).is_up() && self.interface(to).is_up();
+        !is_up || link.is_some_and(|link| link.cut || link.refused)
     }
 
     /// Sends a machine's answer back, the refusal of a datagram or the answer to a ping, subject to the properties of the return
@@ -589,9 +569,9 @@ impl Network {
         from: NodeId,
         to: NodeId,
     ) -> Option<Instant> {
-        let link = self.links.get(&(from, to)).cloned().unwrap_or_default();
-        let up = self.interface(from).is_up() && self.interface(to).is_up();
-        if !up || link.cut || link.refused || self.rng.chance(link.loss) {
+        let link = self.paths.usual_link(from, to);
+        let works = |node| self.interface(node).is_up() && self.stations[&node].waiting.is_none();
+        if !works(from) || !works(to) || link.cut || link.refused || self.rng.chance(link.loss) {
             return None;
         }
         Some(now + link.delay + self.rng.duration(link.jitter))
@@ -605,23 +585,4 @@ impl Network {
 
 fn is_broadcast(address: IpAddr) -> bool {
     matches!(address, IpAddr::V4(address) if address.is_broadcast())
-}
-
-/// The offset of a frame's type, after the magic and the version.
-const TYPE_AT: usize = 3;
-/// The length of knet's header before a frame.
-const KNET_LEN: usize = 14;
-
-/// Returns the type of the frame that a datagram carries; `None` for later fragments and for knet's own packets.
-pub(super) fn kind_number(bytes: &[u8]) -> Option<u8> {
-    match bytes {
-        // Version 1, type data, and the first fragment or none.
-        [1, 0, rest @ ..] => {
-            let is_first = rest.get(10).is_some_and(|&fragment| fragment <= 1);
-            let kind = bytes.get(KNET_LEN + TYPE_AT).copied();
-            kind.filter(|_| is_first)
-        }
-        [1, ..] => None,
-        _ => bytes.get(TYPE_AT).copied(),
-    }
 }

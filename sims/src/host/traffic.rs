@@ -5,7 +5,7 @@ use std::ops::Sub;
 use ringwright_totem::wire::Kind;
 use serde::{Deserialize, Serialize};
 
-use super::network::kind_number;
+use super::flight::kind_number;
 
 /// A number of datagrams and their size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::expect::Expectation;
 use super::{Draft, Options, REPORT, Scenario};
-use crate::check::Violation;
+use crate::check::{self, Violation};
 use crate::digest::Digest;
 use crate::implementation::Implementation;
 use crate::rng::Rng;
@@ -177,9 +177,7 @@ impl Case {
             outcome: timeline.outcome(),
             seen: timeline.outcome_at(self.observation_time().as_nanos() / 1000),
             unmet: unmet.collect(),
-            violation: W::SAFETY
-                .iter()
-                .find_map(|judge| judge(history, &self.settings).err()),
+            violation: check::safety(history, &self.settings).err(),
             digest: history.digest,
             timeline,
         })

@@ -24,7 +24,7 @@ const TOLERANCE: Micros = 500_000;
 /// One expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expectation {
-    /// The original text.
+    /// What it says, in words.
     pub text: String,
     condition: Condition,
 }
@@ -51,6 +51,60 @@ enum Condition {
     },
 }
 
+fn seconds(time: Micros) -> String {
+    format!("{:.2} s", Duration::from_micros(time).as_secs_f64())
+}
+
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let span = |from: &Micros, to: &Micros| format!("{} to {}", seconds(*from), seconds(*to));
+        match self {
+            Self::By(at, wanted) => write!(f, "by {}: {}", seconds(*at), wanted.words()),
+            Self::At(from, to, wanted) => {
+                write!(f, "beginning within {}: {}", span(from, to), wanted.words())
+            }
+            Self::During(from, to, wanted) => {
+                write!(f, "from {}: {}", span(from, to), wanted.words())
+            }
+            Self::End(any) => {
+                let any: Vec<String> = any.iter().map(Outcome::words).collect();
+                write!(f, "at the end: {}", any.join(", or else "))
+            }
+            Self::Never(unwanted) => write!(f, "never: {}", unwanted.words()),
+            Self::Every {
+                node,
+                from,
+                to,
+                period,
+            } => {
+                write!(
+                    f,
+                    "from {}: {node} has a new ring every {}",
+                    span(from, to),
+                    seconds(*period)
+                )
+            }
+            Self::Count {
+                node,
+                from,
+                to,
+                rings,
+            } => {
+                write!(
+                    f,
+                    "from {}: new rings of {node}: {}",
+                    span(from, to),
+                    rings.start()
+                )?;
+                if rings.end() > rings.start() {
+                    write!(f, " to {}", rings.end())?;
+                }
+                Ok(())
+            }
+        }
+    }
+}
+
 /// The line is not a valid expectation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpectationError(String);
@@ -73,7 +127,7 @@ impl Expectation {
     /// Parses a line.
     pub fn parse(line: &str, token: Duration) -> Result<Self, ExpectationError> {
         let condition = parse(line, token).ok_or_else(|| ExpectationError(line.into()))?;
-        let text = line.to_owned();
+        let text = condition.to_string();
         Ok(Self { text, condition })
     }
 
@@ -94,9 +148,8 @@ impl Expectation {
         let seen = |at: Micros| timeline.outcome_at(at);
         let fits = |at: Micros, wanted: &Outcome| seen(at).fits(wanted);
         let fail = |at: Micros| {
-            let millis = at / 1000;
-            let (s, ms) = (millis / 1000, millis % 1000);
-            Err(format!("{}; at {s}.{ms:03} s: {}", self.text, seen(at)))
+            let (time, seen) = (seconds(at), seen(at).words());
+            Err(format!("{}; at {time}: {seen}", self.text))
         };
         match &self.condition {
             Condition::By(at, wanted) if !fits(*at, wanted) => fail(*at),

@@ -9,19 +9,19 @@ use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "s03-cut",
+        name: "cut",
         sentence: "three nodes together, then master1 is cut off for ten seconds",
         implementations: &Implementation::ALL,
         story: cut,
     },
     Scenario {
-        name: "s04-cut-at-start",
+        name: "cut-at-start",
         sentence: "master1 is cut off when the cluster starts",
         implementations: &Implementation::ALL,
         story: cut_at_start,
     },
     Scenario {
-        name: "s16-pause",
+        name: "pause",
         sentence: "master1's process is paused for a while",
         implementations: &Implementation::ALL,
         story: pause,

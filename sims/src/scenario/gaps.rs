@@ -9,20 +9,20 @@ use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "s09-gap-alone",
+        name: "gap-alone",
         sentence: "master1 is alone when its interface goes away for up to three seconds, then the others start",
         implementations: &Implementation::ALL,
         story: alone,
     },
     Scenario {
-        name: "s10-gap-member",
+        name: "gap-member",
         sentence: "master1 is a member of three when its interface goes away for up to six seconds",
         implementations: &Implementation::ALL,
         story: member,
     },
     Scenario {
-        name: "s11-gap-new",
-        sentence: "the same without a fallback to loopback, for up to twelve seconds",
+        name: "gap-long",
+        sentence: "master1 is a member of three when its interface goes away for up to twelve seconds",
         implementations: &[Implementation::Corosync3_1_7, Implementation::Ringwright],
         story: longer,
     },

@@ -5,7 +5,7 @@
 //! use ringwright_sims::scenario::{self, Options};
 //! use ringwright_sims::{Step, Implementation};
 //!
-//! let cut = scenario::find("s03-cut").unwrap();
+//! let cut = scenario::find("cut").unwrap();
 //! let run = cut.case(7, &Options::new(Implementation::Corosync2_4_3)).run::<Step>().unwrap();
 //! assert_eq!(run.unmet, Vec::<String>::new());
 //! assert_eq!(run.outcome.to_string(), "1:{1,2,3}Q 2:{1,2,3}Q 3:{1,2,3}Q");
@@ -15,6 +15,7 @@ mod case;
 mod expect;
 mod faults;
 mod gaps;
+pub mod master1;
 mod paths;
 mod starts;
 mod twins;
@@ -36,7 +37,7 @@ pub const ALONE: &str = include_str!("conf/alone.conf");
 /// A named scenario.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
-    /// The name, such as `s09-gap-alone`.
+    /// The name, such as `gap-alone`.
     pub name: &'static str,
     /// A one-sentence description.
     pub sentence: &'static str,
@@ -132,18 +133,18 @@ impl Draft {
     }
 }
 
-/// Returns all scenarios, sorted by name.
+/// Returns all scenarios: `master1`, and the others by name.
 #[must_use]
 pub fn all() -> Vec<&'static Scenario> {
     let families = [starts::ALL, faults::ALL, paths::ALL, gaps::ALL, twins::ALL];
     let mut all: Vec<_> = families.into_iter().flatten().collect();
     all.sort_by_key(|scenario| scenario.name);
+    all.insert(0, &master1::MASTER1);
     all
 }
 
-/// Finds a scenario by its name, or by the part before the first hyphen, such as `s09`.
+/// Finds a scenario by its name.
 #[must_use]
 pub fn find(name: &str) -> Option<&'static Scenario> {
-    let mut all = all().into_iter();
-    all.find(|scenario| scenario.name == name || scenario.name.split('-').next() == Some(name))
+    all().into_iter().find(|scenario| scenario.name == name)
 }

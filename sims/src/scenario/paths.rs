@@ -8,25 +8,25 @@ use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "s05-deaf",
+        name: "deaf",
         sentence: "master1 receives nothing for 22 seconds",
         implementations: &Implementation::ALL,
         story: deaf,
     },
     Scenario {
-        name: "s06-mute",
+        name: "mute",
         sentence: "nothing that master1 sends arrives for a while",
         implementations: &Implementation::ALL,
         story: mute,
     },
     Scenario {
-        name: "s07-one-path",
+        name: "one-path",
         sentence: "only the path from master1 to master2 is blocked",
         implementations: &Implementation::ALL,
         story: one_path,
     },
     Scenario {
-        name: "s08-one-pair",
+        name: "one-pair",
         sentence: "master1 and master2 cannot reach each other, master3 reaches both",
         implementations: &Implementation::ALL,
         story: one_pair,

@@ -8,31 +8,31 @@ use ringwright_node::NodeId;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "s01-base",
+        name: "together",
         sentence: "three nodes start together",
         implementations: &Implementation::ALL,
         story: base,
     },
     Scenario {
-        name: "s02-staggered",
+        name: "staggered",
         sentence: "three nodes start five seconds apart",
         implementations: &Implementation::ALL,
         story: staggered,
     },
     Scenario {
-        name: "s13-late-address",
+        name: "late-address",
         sentence: "master1's address comes up to half a second after its daemon",
         implementations: &Implementation::ALL,
         story: late_address,
     },
     Scenario {
-        name: "s14-key",
+        name: "other-key",
         sentence: "master1 has a different key",
         implementations: &Implementation::ALL,
         story: key,
     },
     Scenario {
-        name: "s15-self-list",
+        name: "lists-itself",
         sentence: "master1's file lists only master1",
         implementations: &Implementation::ALL,
         story: self_list,

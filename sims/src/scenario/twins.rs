@@ -12,13 +12,13 @@ use crate::implementation::Implementation;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {
-        name: "s12-twin",
+        name: "twin",
         sentence: "another machine also has master1's address before the cluster starts",
         implementations: &Implementation::ALL,
         story: before,
     },
     Scenario {
-        name: "s12b-twin-later",
+        name: "twin-later",
         sentence: "another machine takes master1's address while all nodes are together, and their neighbour tables are flushed",
         implementations: &Implementation::ALL,
         story: later,

@@ -23,6 +23,12 @@ pub struct Link {
     pub late: Duration,
     /// The maximum UDP payload in bytes; longer datagrams are lost.
     pub len_max: usize,
+    /// Datagrams of at least this many bytes are always overtaken, by all of `late`, as behind a scanner.
+    pub late_len: usize,
+    /// The bandwidth in kbit/s; 0 is unlimited. Datagrams wait for it in a queue of half a second.
+    pub rate: u32,
+    /// Pings and their answers per thousand that a packet filter drops.
+    pub ping_loss: u32,
     /// Restricts the properties to the network of the receiver's address at this index: one link of knet, and those in the same
     /// network. `None` means all networks.
     pub only: Option<u8>,
@@ -62,6 +68,9 @@ impl Default for Link {
             jitter: Duration::from_micros(50),
             late: Duration::ZERO,
             len_max: usize::MAX,
+            late_len: usize::MAX,
+            rate: 0,
+            ping_loss: 0,
             only: None,
         }
     }

@@ -5,11 +5,14 @@ pub mod text;
 mod verbs;
 mod words;
 
+use std::time::Duration;
+
 use bytes::Bytes;
-use ringwright_node::ring::PhaseName;
-use ringwright_node::{Instant, NodeId};
+use ringwright_node::ring::{self, PhaseName};
+use ringwright_node::{Event, GroupName, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
+use crate::implementation::Implementation;
 pub use link::Link;
 pub use verbs::{VERBS, VerbSyntax};
 
@@ -56,7 +59,9 @@ pub enum Verb {
     Restart(NodeId),
     /// Pauses a node's process; its socket buffer fills up.
     Pause(NodeId),
-    /// Resumes a node's process.
+    /// A node's whole machine stands still, as in a live migration: it answers no ping, and its packets wait.
+    Stall(NodeId),
+    /// Resumes a node's process, or its machine.
     Resume(NodeId),
     /// Sets the link properties from each of `from` to each of `to`.
     Link {
@@ -93,6 +98,20 @@ pub enum Verb {
     },
     /// Clears the neighbour tables of these machines.
     Forget(Vec<NodeId>),
+    /// Sets the speed of a machine's disk.
+    Disk {
+        /// The machine.
+        node: NodeId,
+        /// The longest time that it takes to store a ring sequence; see [`Settings::sync_time`](crate::Settings).
+        sync_time: Duration,
+    },
+    /// Installs another daemon on a machine of a [`Setup`](crate::Setup), which takes effect at the next start.
+    Install {
+        /// The machine.
+        node: NodeId,
+        /// The daemon.
+        implementation: Implementation,
+    },
     /// Replaces a machine's key file. A running daemon keeps the old key.
     Key {
         /// The machine.
@@ -164,6 +183,8 @@ impl Verb {
             Self::Start { node, .. }
             | Self::CrashAtStore { node, .. }
             | Self::When { node, .. }
+            | Self::Disk { node, .. }
+            | Self::Install { node, .. }
             | Self::Key { node, .. }
             | Self::File { node, .. }
             | Self::Join { node, .. }
@@ -174,6 +195,7 @@ impl Verb {
             | Self::Restart(node)
             | Self::Reload(node)
             | Self::Pause(node)
+            | Self::Stall(node)
             | Self::Resume(node)
             | Self::Down(node)
             | Self::Flush(node)
@@ -195,6 +217,7 @@ impl Verb {
             Self::Crash(node)
             | Self::CrashAtStore { node, .. }
             | Self::Reload(node)
+            | Self::Stall(node)
             | Self::Inject { to: node, .. }
             | Self::Join { node, .. }
             | Self::Quit { node, .. }
@@ -204,4 +227,19 @@ impl Verb {
             _ => false,
         }
     }
+}
+
+/// Returns the phase that a node enters with this event, as [`Verb::When`] names it.
+pub(crate) fn phase_entered(event: &Event) -> Option<PhaseName> {
+    match event {
+        Event::Ring(ring::Event::Gather(_)) => Some(PhaseName::Gather),
+        Event::Ring(ring::Event::Commit(_)) => Some(PhaseName::Commit),
+        Event::Ring(ring::Event::Recovery(_)) => Some(PhaseName::Recovery),
+        Event::Ring(ring::Event::Operational(_)) => Some(PhaseName::Operational),
+        _ => None,
+    }
+}
+
+pub(crate) fn group_name(name: &str) -> GroupName {
+    GroupName::try_from(name).expect("group names in scripts are short")
 }

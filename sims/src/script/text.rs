@@ -165,6 +165,7 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedErr
         "restart" => Verb::Restart(words.node()?),
         "reload" => Verb::Reload(words.node()?),
         "pause" => Verb::Pause(words.node()?),
+        "stall" => Verb::Stall(words.node()?),
         "resume" => Verb::Resume(words.node()?),
         "heal" => Verb::Heal,
         "lose" => {
@@ -186,6 +187,23 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedErr
             })?,
         },
         "forget" => Verb::Forget(words.nodes()?),
+        _ => machine(name, words)?,
+    };
+    Ok(vec![one])
+}
+
+/// Parses the verbs that change what is on a machine, or those of its processes.
+fn machine(name: &str, words: &mut Words<'_>) -> Result<Verb, Expected> {
+    Ok(match name {
+        "disk" => Verb::Disk {
+            node: words.node()?,
+            sync_time: words.read("a time, such as 2s", time)?,
+        },
+        "install" => Verb::Install {
+            node: words.node()?,
+            implementation: words
+                .read("a program, such as ringwright", |word| word.parse().ok())?,
+        },
         "key" => Verb::Key {
             node: words.node()?,
             key: words.number()?,
@@ -199,8 +217,7 @@ fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<Verb>, UnplacedErr
             bytes: words.read("bytes in hexadecimal", unhex)?,
         },
         _ => process(name, words)?,
-    };
-    Ok(vec![one])
+    })
 }
 
 fn process(name: &str, words: &mut Words<'_>) -> Result<Verb, Expected> {
@@ -266,6 +283,9 @@ fn set(link: &mut Link, key: &str, value: &str) -> Option<()> {
         "jitter" => link.jitter = time(value)?,
         "late" => link.late = time(value)?,
         "len" => link.len_max = value.parse().ok()?,
+        "late-len" => link.late_len = value.parse().ok()?,
+        "rate" => link.rate = value.parse().ok()?,
+        "ping-loss" => link.ping_loss = permille(value)?,
         "only" => link.only = Some(value.parse().ok()?),
         _ => return None,
     }
@@ -275,13 +295,16 @@ fn set(link: &mut Link, key: &str, value: &str) -> Option<()> {
 /// Describes the expected value of a link property.
 fn wanted(key: &str) -> Expected {
     match key {
-        "loss" | "duplicate" | "reorder" => {
+        "loss" | "duplicate" | "reorder" | "ping-loss" => {
             "a share in permille, 0 to 1000, or in percent, such as loss=200 or loss=20%"
         }
         "delay" | "jitter" | "late" => "a time, such as delay=5ms",
-        "len" => "a length in bytes, such as len=1400",
+        "len" | "late-len" => "a length in bytes, such as len=1400",
+        "rate" => "a bandwidth in kbit/s, such as rate=2000",
         "only" => "the number of a link of knet, such as only=1",
-        _ => "cut, loss=, duplicate=, reorder=, delay=, jitter=, late=, len= or only=",
+        _ => {
+            "cut, loss=, duplicate=, reorder=, delay=, jitter=, late=, late-len=, len=, rate=, ping-loss= or only="
+        }
     }
 }
 
@@ -318,12 +341,14 @@ impl fmt::Display for Link {
         if self.cut {
             f.write_str(" cut")?;
         }
-        let permilles = [
+        let numbers = [
             ("loss", self.loss),
             ("duplicate", self.duplicate),
             ("reorder", self.reorder),
+            ("rate", self.rate),
+            ("ping-loss", self.ping_loss),
         ];
-        for (name, value) in permilles.into_iter().filter(|(_, value)| *value > 0) {
+        for (name, value) in numbers.into_iter().filter(|(_, value)| *value > 0) {
             write!(f, " {name}={value}")?;
         }
         for (name, value, usual) in [
@@ -335,8 +360,10 @@ impl fmt::Display for Link {
                 write!(f, " {name}={}", Time(value))?;
             }
         }
-        if self.len_max != perfect.len_max {
-            write!(f, " len={}", self.len_max)?;
+        for (name, len) in [("late-len", self.late_len), ("len", self.len_max)] {
+            if len != usize::MAX {
+                write!(f, " {name}={len}")?;
+            }
         }
         if let Some(link) = self.only {
             write!(f, " only={link}")?;
@@ -362,6 +389,7 @@ impl fmt::Display for Verb {
             Self::Restart(node) => write!(f, "restart {node}"),
             Self::Reload(node) => write!(f, "reload {node}"),
             Self::Pause(node) => write!(f, "pause {node}"),
+            Self::Stall(node) => write!(f, "stall {node}"),
             Self::Resume(node) => write!(f, "resume {node}"),
             Self::Link { from, to, link } => {
                 let (from, to) = (Nodes(from), Nodes(to));
@@ -383,6 +411,11 @@ impl fmt::Display for Verb {
             Self::Up(node) => write!(f, "up {node}"),
             Self::Twin { of, on } => write!(f, "twin {of} {}", if *on { "on" } else { "off" }),
             Self::Forget(nodes) => write!(f, "forget {}", Nodes(nodes)),
+            Self::Disk { node, sync_time } => write!(f, "disk {node} {}", Time(*sync_time)),
+            Self::Install {
+                node,
+                implementation,
+            } => write!(f, "install {node} {}", implementation.name()),
             Self::Key { node, key } => write!(f, "key {node} {key}"),
             Self::File { node, name } => write!(f, "file {node} {name}"),
             Self::Inject { to, bytes } => write!(f, "inject {to} {}", hex(bytes)),
@@ -401,7 +434,7 @@ impl fmt::Display for Verb {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::schedule;
+    use crate::schedule::Schedule;
 
     #[test]
     fn every_verb_round_trips() {
@@ -409,7 +442,8 @@ mod tests {
             2s when 1 recovery pause 2\n3s resume 2\n3s cut 1 > 2,3\n3s mend 1 > 2,3\n\
             4s link 1,2 > 3 cut loss=1 duplicate=2 reorder=3 delay=4us jitter=5ms late=6ms len=600 only=1\n4s heal\n5s lose 2 mcast to 1\n\
             6s down 1\n6s flush 1\n6s up 1\n7s twin 1 on\n7s twin 1 off\n7s forget 2,3\n8s key 1 2\n8s file 1 other.conf\n8s reload 1\n\
-            9s inject 1 00ff\n9s join 1:1 red\n9s send 1:1 red 200\n9s quit 1:1 red\n";
+            9s inject 1 00ff\n9s join 1:1 red\n9s send 1:1 red 200\n9s quit 1:1 red\n\
+            10s link 1 > 2 rate=2000 ping-loss=900 late-len=400\n10s stall 1\n10s disk 1 2s\n10s install 1 corosync-3.1.7\n";
         let script = parse(text).expect("a script");
         assert_eq!(print(&script), text);
         assert_eq!(parse(&one_line(&script)).as_ref(), Ok(&script));
@@ -417,8 +451,8 @@ mod tests {
 
     #[test]
     fn random_schedules_round_trip() {
-        for seed in 0..50 {
-            let script = schedule::draw(seed, None).script;
+        for (seed, schedule) in (0..70).zip(Schedule::ALL.into_iter().cycle()) {
+            let script = schedule.draw(seed, None).script;
             assert!(
                 parse(&print(&script)).as_ref() == Ok(&script),
                 "seed {seed}"

@@ -33,7 +33,7 @@ const fn verb(usage: &'static str, description: &'static str, example: &'static 
 }
 
 /// All verbs. NODE is a number, NODES are numbers separated by commas, TIME is a duration such as `10s`, `250ms` or `50us`.
-pub const VERBS: [VerbSyntax; 25] = [
+pub const VERBS: [VerbSyntax; 28] = [
     verb(
         "start NODE [kept|lost]",
         "the daemon starts, with its stored ring sequence or without",
@@ -57,8 +57,13 @@ pub const VERBS: [VerbSyntax; 25] = [
         "10s pause 1",
     ),
     verb(
+        "stall NODE",
+        "the whole machine stands still: it answers no ping, and its packets wait",
+        "10s stall 1",
+    ),
+    verb(
         "resume NODE",
-        "the daemon's process is resumed",
+        "the daemon's process, or the machine, is resumed",
         "15s resume 1",
     ),
     verb(
@@ -78,9 +83,9 @@ pub const VERBS: [VerbSyntax; 25] = [
     ),
     verb(
         "link NODES >|<> NODES [cut] [loss=SHARE] [duplicate=SHARE] [reorder=SHARE] \
-        [delay=TIME] [jitter=TIME] [late=TIME] [len=BYTES] [only=LINK]",
+        [delay=TIME] [jitter=TIME] [late=TIME] [late-len=BYTES] [len=BYTES] [rate=KBIT] [ping-loss=SHARE] [only=LINK]",
         "sets the properties of a path; a SHARE is in permille or in percent: loss=200 is loss=20%; \
-        `only` selects one of several networks, as with links of knet",
+        datagrams of `late-len` and more always come `late`; `only` selects one of several networks, as with links of knet",
         "10s link 1 > 2 loss=20% delay=5ms",
     ),
     verb(
@@ -117,6 +122,16 @@ pub const VERBS: [VerbSyntax; 25] = [
         "forget NODES",
         "the neighbour tables (ARP) of these machines are flushed",
         "10s forget 2,3",
+    ),
+    verb(
+        "disk NODE TIME",
+        "the machine's disk takes up to this long to store a ring sequence",
+        "10s disk 1 2s",
+    ),
+    verb(
+        "install NODE PROGRAM",
+        "replaces the daemon with corosync-3.1.7, another version or ringwright, which takes effect at the next start",
+        "10s install 1 corosync-3.1.7",
     ),
     verb(
         "key NODE NUMBER",

@@ -117,6 +117,7 @@ impl Step {
         self.host(id).end();
         self.resources.executor(id).end();
         self.network.set_sockets(id, None);
+        self.network.resume(id);
         if std::mem::take(&mut self.host(id).restarts) {
             self.start(id, Store::Kept);
         }
@@ -184,11 +185,6 @@ impl Step {
         self.host(id).clock.lose(time);
     }
 
-    pub(crate) fn change_to_corosync(&mut self, id: NodeId) {
-        let machine = self.host(id).machine.as_mut();
-        machine.expect("machines of a setup").implementation = Implementation::Corosync3_1_7;
-    }
-
     pub(super) fn restart(&mut self, id: NodeId) {
         if self.host(id).is_off() {
             self.start(id, Store::Kept);
@@ -208,6 +204,13 @@ impl Step {
         }
     }
 
+    pub(super) fn stall(&mut self, node: NodeId) {
+        if !self.host(node).is_off() {
+            self.pause(node);
+            self.network.stall(node);
+        }
+    }
+
     /// Resumes a process, which finds its deadlines passed and its socket full. The order in which it handles the two is random.
     pub(super) fn resume(&mut self, node: NodeId) {
         let now = self.now;
@@ -219,6 +222,9 @@ impl Step {
         host.paused = false;
         let life = host.life;
         self.history.record(now, life, RecordKind::Resumed);
+        for flight in self.network.resume(node) {
+            self.flights.push(now, flight);
+        }
         self.on_interface(node);
         // Agents may be faster than the node, or slower.
         if self.resources.has_deferred() && self.rng.chance(500) {

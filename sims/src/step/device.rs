@@ -15,7 +15,7 @@ use ringwright_node::{
 use super::Step;
 use super::host::Host;
 use crate::implementation::Implementation;
-use crate::setup::{Machine, Setup};
+use crate::setup::Setup;
 
 /// The interval of the device's polls: half of `quorum.device.timeout`, 10 s by default.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -60,12 +60,12 @@ struct Client {
 impl Server {
     /// Returns the server named in the first file with a device.
     pub(super) fn from_setup(setup: &Setup) -> Option<Self> {
-        // Parsing is too slow for every run of a sweep, and most files have no device.
-        let may_have = |machine: &&Machine| machine.conf.contains("device");
-        let machines = setup.machines.values().filter(may_have);
-        let mut configs = machines.map(Machine::config);
+        let config = setup
+            .machines
+            .values()
+            .find(|it| it.has_quorum_device())?
+            .config();
         let text = |key: &str| format!("quorum.device.{key}");
-        let config = configs.find(|config| config.cmap.text(&text("model")) == Some("net"))?;
         let algorithm = match config.cmap.text(&text("net.algorithm")) {
             Some("lms" | "2nodelms") => Algorithm::LastMan,
             _ => Algorithm::HalfSplit,

@@ -14,9 +14,9 @@ impl Step {
         self.write(id, stable);
     }
 
-    /// Begins a write that takes up to the settings' `sync_time`. A crash meanwhile loses it.
+    /// Begins a write that takes up to the host's `sync_time`. A crash meanwhile loses it.
     pub(super) fn reserve(&mut self, id: NodeId, stable: Stable) {
-        let longest = self.settings.sync_time;
+        let longest = self.host(id).sync_time;
         let done = self.now + longest / 2 + self.rng.duration(longest / 2);
         self.host(id).writing = Some((done, (stable.ring_seq, stable)));
     }

@@ -76,6 +76,8 @@ pub(super) struct Host {
     pub(super) crash_at_store: Option<bool>,
     /// The contents of its disk.
     pub(super) stable: Stable,
+    /// The longest time that its disk takes for a write.
+    pub(super) sync_time: Duration,
     /// A write in progress: when it ends, the ring sequence that was asked for, and what the disk then holds.
     pub(super) writing: Option<(Instant, (u64, Stable))>,
     /// The next action, as recorded by the world.
@@ -102,7 +104,7 @@ impl Running {
 }
 
 impl Host {
-    pub(super) fn new(life: Incarnation, machine: Option<Machine>) -> Self {
+    pub(super) fn new(life: Incarnation, machine: Option<Machine>, sync_time: Duration) -> Self {
         Self {
             life,
             machine,
@@ -112,6 +114,7 @@ impl Host {
             restarts: false,
             crash_at_store: None,
             stable: Stable::default(),
+            sync_time,
             writing: None,
             queued_action: None,
             socket: VecDeque::new(),

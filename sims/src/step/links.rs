@@ -137,12 +137,10 @@ impl Step {
             now,
             network,
             flights,
-            flight_count,
             ..
         } = self;
         network.send_on(*now, (from, link), to, bytes, |at, flight| {
-            *flight_count += 1;
-            flights.insert((at, *flight_count), flight);
+            flights.push(at, flight);
         });
     }
 

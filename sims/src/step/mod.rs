@@ -18,14 +18,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{
-    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group,
+    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group, manager,
 };
 
-use crate::check::{self, Checker};
 use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
-use crate::host::{Arrival, Clock, Flight, FlightKind, Losses, Network, Traffic};
+use crate::host::{Arrival, Clock, Flight, FlightKind, Flights, Losses, Network, Traffic};
 use crate::rng::Rng;
-use crate::script::{Script, Verb};
+use crate::script::{Script, Verb, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};
 pub use environment::Environment;
@@ -45,8 +44,7 @@ pub struct Step {
     now: Instant,
     hosts: BTreeMap<NodeId, Host>,
     network: Network,
-    flights: BTreeMap<(Instant, u64), Flight>,
-    flight_count: u64,
+    flights: Flights,
     /// The next action of each host, as of when it was last touched.
     next_actions: BTreeSet<(Instant, NodeId, HostAction)>,
     /// Hosts whose next action may have changed.
@@ -63,7 +61,7 @@ pub struct Step {
 }
 
 impl World for Step {
-    const SAFETY: &'static [Checker] = &check::SAFETY;
+    const NAME: &'static str = "step";
 
     fn new(settings: &Settings) -> Self {
         let mut rng = Rng::new(settings.seed);
@@ -72,7 +70,8 @@ impl World for Step {
                 .setup
                 .as_ref()
                 .map(|setup| setup.machines[&node].clone());
-            (node, Host::new(Incarnation { node, number: 0 }, machine))
+            let life = Incarnation { node, number: 0 };
+            (node, Host::new(life, machine, settings.sync_time))
         };
         let network = settings.network(rng.bits());
         let mut hosts: BTreeMap<_, _> = settings.ids().into_iter().map(host).collect();
@@ -88,8 +87,7 @@ impl World for Step {
             now: Instant::ZERO,
             hosts,
             network,
-            flights: BTreeMap::new(),
-            flight_count: 0,
+            flights: Flights::default(),
             next_actions: BTreeSet::new(),
             touched: Vec::new(),
             history: History::default(),
@@ -127,7 +125,9 @@ impl World for Step {
             Verb::Restart(node) => self.restart(*node),
             Verb::Reload(node) => self.input(*node, Input::Reload),
             Verb::Pause(node) => self.pause(*node),
+            Verb::Stall(node) => self.stall(*node),
             Verb::Resume(node) => self.resume(*node),
+            Verb::Disk { node, sync_time } => self.host(*node).sync_time = *sync_time,
             Verb::Inject { to, bytes } => {
                 let (path, bytes) = (None, bytes.clone());
                 self.receive(*to, ReceivedDatagram { path, bytes });
@@ -153,7 +153,7 @@ impl World for Step {
                     .values_mut()
                     .for_each(|host| host.crash_at_store = None);
             }
-            Verb::Key { node, .. } | Verb::File { node, .. } => {
+            Verb::Install { node, .. } | Verb::Key { node, .. } | Verb::File { node, .. } => {
                 let setup = self.settings.setup.as_ref();
                 if let Some(machine) = &mut self
                     .hosts
@@ -173,8 +173,14 @@ impl World for Step {
         }
     }
 
+    fn configure(&mut self, node: NodeId, cib: &str) {
+        let (text, base) = (cib.into(), None);
+        let change = manager::Change::Replace { text, base };
+        self.request(node, |id| manager::Input::Change { id, change });
+    }
+
     fn step(&mut self, limit: Instant) -> bool {
-        let arrival = self.flights.first_key_value().map(|(&(at, _), _)| at);
+        let arrival = self.flights.next();
         self.update_next_actions();
         let due = self.next_actions.first().copied();
         let job = self.resources.next();
@@ -188,11 +194,7 @@ impl World for Step {
         };
         self.count_step(next);
         self.now = next;
-        if arrival == Some(next) {
-            let (_, flight) = self
-                .flights
-                .pop_first()
-                .expect("a datagram arrives at this time");
+        if let Some((_, flight)) = self.flights.pop(next) {
             self.arrive(flight);
         } else if job == Some(next) {
             self.finish_job();
@@ -212,15 +214,7 @@ impl World for Step {
     }
 
     fn status(&self, node: NodeId) -> Option<Status> {
-        let node = self.hosts.get(&node)?.node()?;
-        let engine = node.engine();
-        Some(Status {
-            phase: engine.ring().phase(),
-            ring_id: node.ring_id(),
-            members: engine.ring().members().to_vec(),
-            synchronised: engine.is_synchronised(),
-            quorate: node.is_quorate(),
-        })
+        self.node(node).map(Status::of)
     }
 
     fn history(&self) -> &History {
@@ -324,8 +318,7 @@ impl Step {
             Arrival::Refused if !self.hears_refusals(flight.from) => {}
             Arrival::Refused | Arrival::Answered => {
                 if let Some((at, answer)) = self.network.answer(self.now, &flight) {
-                    self.flight_count += 1;
-                    self.flights.insert((at, self.flight_count), answer);
+                    self.flights.push(at, answer);
                 }
             }
             Arrival::Lost => {}
@@ -469,13 +462,9 @@ impl Step {
             now,
             network,
             flights,
-            flight_count,
             ..
         } = self;
-        network.send(*now, from, to, bytes, |at, flight| {
-            *flight_count += 1;
-            flights.insert((at, *flight_count), flight);
-        });
+        network.send(*now, from, to, bytes, |at, flight| flights.push(at, flight));
     }
 
     fn ping(&mut self, from: NodeId, node: NodeId) {
@@ -483,53 +472,14 @@ impl Step {
             now,
             network,
             flights,
-            flight_count,
             ..
         } = self;
-        network.ping(*now, from, node, |at, flight| {
-            *flight_count += 1;
-            flights.insert((at, *flight_count), flight);
-        });
+        network.ping(*now, from, node, |at, flight| flights.push(at, flight));
     }
 
     fn record_group_event(&mut self, id: NodeId, event: group::Event) {
-        let kind = match event {
-            group::Event::Message {
-                group,
-                from,
-                payload,
-            } => RecordKind::Delivered {
-                message: self.history.recognise(from, &group, &payload),
-                from,
-                group,
-            },
-            group::Event::Membership {
-                group,
-                members,
-                joined,
-                left,
-            } => RecordKind::Membership {
-                group,
-                members,
-                joined,
-                left,
-            },
-        };
+        let kind = self.history.group_record(event);
         let life = self.host(id).life;
         self.history.record(self.now, life, kind);
     }
-}
-
-fn phase_entered(event: &Event) -> Option<PhaseName> {
-    match event {
-        Event::Ring(ring::Event::Gather(_)) => Some(PhaseName::Gather),
-        Event::Ring(ring::Event::Commit(_)) => Some(PhaseName::Commit),
-        Event::Ring(ring::Event::Recovery(_)) => Some(PhaseName::Recovery),
-        Event::Ring(ring::Event::Operational(_)) => Some(PhaseName::Operational),
-        _ => None,
-    }
-}
-
-fn group_name(name: &str) -> GroupName {
-    GroupName::try_from(name).expect("group names in scripts are short")
 }

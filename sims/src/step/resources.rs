@@ -100,7 +100,7 @@ impl Step {
     /// Returns the settings of a node's resource manager, if it has one.
     pub(super) fn manager_settings(&mut self, id: NodeId) -> Option<Settings> {
         let has_manager = self.settings.managers.contains(&id)
-            && self.settings.implementation_of(id) == Implementation::Ringwright;
+            && self.hosts[&id].implementation() == Implementation::Ringwright;
         has_manager.then(|| {
             Settings::default()
                 .with_base(self.resources.executors[&id].base.clone())
@@ -320,17 +320,9 @@ impl Step {
         let kernel = &mut self.resources.executor(id).kernel;
         let before = kernel.held().clone();
         let result = act(kernel, clock.local(self.now));
-        let alone = kernel.held().iter().filter(|(_, held)| !held.is_clone);
-        let taken = alone.filter(|(resource, held)| before.get(*resource) != Some(*held));
-        let taken = taken.map(|(resource, held)| RecordKind::Holds {
-            resource: resource.clone(),
-            until: held.until.map(|until| clock.global(until)),
-        });
-        let lost = before.keys().filter(|it| !kernel.held().contains_key(*it));
-        let lost = lost.map(|resource| RecordKind::Loses(resource.clone()));
-        for kind in taken.chain(lost) {
-            self.history.record(self.now, life, kind);
-        }
+        let held = [&before, kernel.held()];
+        self.history
+            .record_holdings(self.now, life, held, |at| clock.global(at));
         result
     }
 }

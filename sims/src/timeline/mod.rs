@@ -211,6 +211,17 @@ impl Timeline {
         )
     }
 
+    /// Returns the nodes that hold the floating address at the end.
+    #[must_use]
+    pub fn holders(&self) -> Vec<u32> {
+        let holds = |lane: &&Lane| lane.spans.last().is_some_and(|span| span.floating);
+        self.lanes
+            .iter()
+            .filter(holds)
+            .map(|lane| lane.node)
+            .collect()
+    }
+
     /// Returns the output of all nodes' tools at the end.
     #[must_use]
     pub fn outcome(&self) -> Outcome {

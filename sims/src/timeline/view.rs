@@ -76,6 +76,19 @@ fn numbers(text: &str) -> Option<Vec<u32>> {
     text.split(',').map(|number| number.parse().ok()).collect()
 }
 
+/// Formats ascending numbers as `1, 2 and 5 to 8`.
+fn list(numbers: &[u32]) -> String {
+    let runs = numbers.chunk_by(|one, next| one.checked_add(1) == Some(*next));
+    let parts = runs.flat_map(|run| match run {
+        [first, _, _, .., last] => vec![format!("{first} to {last}")],
+        few => few.iter().map(u32::to_string).collect(),
+    });
+    match parts.collect::<Vec<_>>().as_slice() {
+        [first @ .., last] if !first.is_empty() => format!("{} and {last}", first.join(", ")),
+        one => one.concat(),
+    }
+}
+
 impl fmt::Display for View {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -125,6 +138,36 @@ impl Outcome {
             }
         }
         groups.concat()
+    }
+
+    /// Describes it: `1 alone (no quorum), 2 and 3 together (quorate)`.
+    #[must_use]
+    pub fn words(&self) -> String {
+        let mut groups: Vec<(Vec<u32>, &View)> = Vec::new();
+        for (node, view) in &self.0 {
+            match groups.iter_mut().find(|(_, known)| *known == view) {
+                Some((nodes, _)) => nodes.push(*node),
+                None => groups.push((vec![*node], view)),
+            }
+        }
+        let described = groups.iter().map(|(nodes, view)| {
+            let what = match view {
+                View::Off => "off".to_owned(),
+                View::Dead => "dead".to_owned(),
+                View::Waits => "waiting for an address".to_owned(),
+                View::Members(members, _) if members.is_empty() => "without a ring".to_owned(),
+                View::Members(members, is_quorate) => {
+                    let verdict = if *is_quorate { "quorate" } else { "no quorum" };
+                    match nodes.len() {
+                        _ if members != nodes => format!("showing {} ({verdict})", list(members)),
+                        1 => format!("alone ({verdict})"),
+                        _ => format!("together ({verdict})"),
+                    }
+                }
+            };
+            format!("{} {what}", list(nodes))
+        });
+        described.collect::<Vec<_>>().join(", ")
     }
 
     /// Returns the number of groups that consider themselves quorate.
@@ -194,6 +237,16 @@ mod tests {
         let short: Outcome = "1:{1}Q 2,3:{2,3}Q".parse().expect("views");
         assert_eq!(short.to_string(), "1:{1}Q 2:{2,3}Q 3:{2,3}Q");
         assert!("1:{1}".parse::<Outcome>().is_err());
+    }
+
+    #[test]
+    fn outcomes_are_put_into_words() {
+        let words = |text: &str| text.parse::<Outcome>().expect("views").words();
+        assert_eq!(
+            words("1:{1,2,3}Q 2,3:{2,3}- 4:dead"),
+            "1 showing 1, 2 and 3 (quorate), 2 and 3 together (no quorum), 4 dead"
+        );
+        assert_eq!(words("1,3,4,5,6:off"), "1 and 3 to 6 off");
     }
 
     #[test]

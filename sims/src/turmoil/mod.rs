@@ -1,119 +1,196 @@
-//! The realistic engine: the production loop of `ringwright` on turmoil's simulated hosts, clock and UDP.
+//! The production code of `ringwright` on turmoil's simulated hosts and clock: the loop, UDP, encrypted knet, the files, the resource
+//! manager, leaders and replicas.
 //!
-//! Slower than [`crate::Step`], and coarser: a tick is a millisecond, and a datagram takes at least two. [`World::supports`]
-//! reports unsupported features. Sessions and events reach a client by different channels, so its records have the order of
-//! messages and the order of configurations, but not the order between the two. Safety properties that need the latter are only
-//! checked on the other engine; see [`SAFETY`].
+//! * [`Hosts`] runs a program that starts its node with `Node::builder` in its own [`Sim`].
+//! * [`Search`] draws faults for such a program from many seeds, and shrinks those that make it fail.
+//! * [`Turmoil`] is a [`World`] like [`Step`](crate::Step), for scripts, scenarios and random schedules. It is slower, and coarser: a
+//!   tick is a millisecond, and a datagram takes at least one.
 
-mod host;
+mod daemon;
+mod disk;
+mod executor;
+mod hosts;
 mod report;
-mod socket;
+mod search;
+mod software;
+mod system;
+mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, mpsc};
+use std::net::IpAddr;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use ::turmoil::{Builder, Sim};
-use ringwright::{MemoryStore, Node};
-use ringwright_node::{Event, GroupName, Instant, NodeId, Stable, group};
+use ringwright::{Node, NodeEvent};
+use ringwright_node::ring::{self, GatherReason, PhaseName};
+use ringwright_node::{Event, GroupName, Instant, NodeId, group};
 use tokio::sync::{mpsc as orders, watch};
 
-use crate::check::{Checker, agreed_order, at_most_once, lives, one_side, quorum, ring_ids};
 use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
-use crate::host::{Cause, Losses};
-use crate::implementation::Implementation;
+use crate::host::{Flights, Kernel, Losses, Network};
+use crate::implementation::{Implementation, InterfacePoll};
 use crate::rng::Rng;
-use crate::script::{Script, Store, Verb};
-use crate::settings::{self, Settings};
-use crate::setup::{Machine, Setup};
-use crate::start::Start;
+use crate::script::{Script, Verb, group_name, phase_entered};
+use crate::settings::Settings;
+use crate::setup::Machine;
+use crate::start::Boot;
 use crate::world::{Status, Unsupported, World};
-use host::{Application, Order, Slot};
-use report::{HostReport, Reporter};
-use socket::{InFlight, LATENCY_MAX, SharedInFlight, host_name, lock};
+pub use disk::{Disk, Files};
+pub use hosts::Hosts;
+use report::HostReport;
+pub use search::{Failure, Fault, FaultKind, Roster, Search, Trial};
+use software::{Application, Order, Slot};
+use system::System;
 
-/// The properties that can be checked on this engine's histories.
-pub const SAFETY: [Checker; 6] = [
-    at_most_once::check,
-    ring_ids::check,
-    agreed_order::check,
-    one_side::check,
-    quorum::check,
-    lives::check,
-];
+const TICK: Duration = Duration::from_millis(1);
 
 /// The maximum virtual time, longer than any test.
 const DURATION_MAX: Duration = Duration::from_hours(1000);
 
-struct Host {
-    life: Incarnation,
-    running: bool,
-    /// The daemon starts again once it has ended.
-    restarts: bool,
-    /// The machine, unless it is a default one.
-    machine: Option<Machine>,
-    /// Reports whether its address is present.
-    address: watch::Sender<bool>,
-    status: Option<Status>,
-    store: MemoryStore,
-    slot: Slot,
-    orders: Option<orders::UnboundedSender<Order>>,
+/// Returns the name of a node's host in turmoil: `n1`.
+fn host_name(node: NodeId) -> String {
+    format!("n{node}")
 }
 
-/// A cluster of production loops.
+enum Daemon {
+    Off,
+    /// It looks for its address at this time.
+    Loads(Instant),
+    /// It waits for its address.
+    Waits,
+    /// corosync 2 has started without its interface.
+    Deaf(Box<Boot>),
+    Runs(orders::UnboundedSender<Order>),
+}
+
+struct Host {
+    life: Incarnation,
+    daemon: Daemon,
+    paused: bool,
+    /// The daemon starts again once it has ended.
+    restarts: bool,
+    /// The daemon crashes during its next sync; true if that still becomes durable.
+    crash_at_store: Option<bool>,
+    /// The time to store a ring sequence, which takes two syncs.
+    sync_time: Duration,
+    interface_poll: Option<InterfacePoll>,
+    /// The machine, unless it is a default one.
+    machine: Option<Machine>,
+    system: System,
+    kernel: Kernel,
+    /// Reports for each address of its interface whether it is usable.
+    addresses: BTreeMap<IpAddr, watch::Sender<bool>>,
+    status: Option<Status>,
+    slot: Slot,
+}
+
+impl Host {
+    fn is_off(&self) -> bool {
+        matches!(self.daemon, Daemon::Off)
+    }
+
+    fn is_deaf(&self) -> bool {
+        self.interface_poll
+            .as_ref()
+            .is_some_and(InterfacePoll::is_deaf)
+    }
+
+    fn is_awake(&self) -> bool {
+        matches!(self.daemon, Daemon::Runs(_)) && !self.paused && !self.is_deaf()
+    }
+
+    fn update_pause(&self) {
+        self.system.set_paused(self.paused || self.is_deaf());
+    }
+
+    /// A sync during which the daemon is to crash outlasts a tick.
+    fn update_disk(&self) {
+        let least = self.crash_at_store.map_or(Duration::ZERO, |_| TICK * 2);
+        let disk = &self.system.disk;
+        disk.set_sync_time(least.max(self.sync_time / 2));
+    }
+
+    fn implementation(&self) -> Implementation {
+        let machine = self.machine.as_ref();
+        machine.map_or(Implementation::Ringwright, |it| it.implementation)
+    }
+}
+
+/// A cluster of production loops. The host of node 1 is called `n1` in turmoil's own network.
 pub struct Turmoil {
-    settings: Arc<Settings>,
+    settings: Settings,
     sim: Sim<'static>,
     hosts: BTreeMap<NodeId, Host>,
-    in_flight: SharedInFlight,
+    network: Network,
+    flights: Flights,
+    /// The directions in which turmoil's own network is cut.
+    cuts: BTreeSet<(NodeId, NodeId)>,
     reports: mpsc::Receiver<(NodeId, HostReport)>,
     report_sender: mpsc::Sender<(NodeId, HostReport)>,
+    /// Verbs to apply when a node enters a phase.
+    triggers: Vec<(NodeId, PhaseName, Verb)>,
+    /// The groups that the script has used.
+    groups: BTreeSet<GroupName>,
     history: History,
     rng: Rng,
     application: Option<Application>,
 }
 
 impl World for Turmoil {
-    const SAFETY: &'static [Checker] = &SAFETY;
+    const NAME: &'static str = "turmoil";
 
     fn new(settings: &Settings) -> Self {
         let mut rng = Rng::new(settings.seed);
+        let network = settings.network(rng.bits());
         let mut sim = Builder::new()
             .simulation_duration(DURATION_MAX)
-            .min_message_latency(Duration::from_millis(1))
-            .max_message_latency(LATENCY_MAX)
-            .udp_capacity(1024)
+            .tick_duration(TICK)
+            .max_message_latency(TICK * 2)
             .rng_seed(rng.bits())
             .build();
         let mut hosts = BTreeMap::new();
         for node in settings.ids() {
             let slot = Slot::default();
             let software = Arc::clone(&slot);
-            sim.host(host_name(node), move || host::run(Arc::clone(&software)));
+            sim.host(host_name(node), move || {
+                software::run(Arc::clone(&software))
+            });
+            let system = System::new(None, settings.clock_error, rng.bits());
+            let addresses = network.interface(node).configured_addresses().iter();
+            let setup = settings.setup.as_ref();
             let host = Host {
                 life: Incarnation { node, number: 0 },
-                running: false,
+                daemon: Daemon::Off,
+                paused: false,
                 restarts: false,
-                machine: settings
-                    .setup
-                    .as_ref()
-                    .map(|setup| setup.machines[&node].clone()),
-                address: watch::channel(true).0,
+                crash_at_store: None,
+                sync_time: settings.sync_time,
+                interface_poll: None,
+                machine: setup.map(|setup| setup.machines[&node].clone()),
+                system,
+                kernel: Kernel::default(),
+                addresses: addresses
+                    .map(|ip| (*ip, watch::Sender::new(true)))
+                    .collect(),
                 status: None,
-                store: MemoryStore::default(),
                 slot,
-                orders: None,
             };
+            host.update_disk();
             hosts.insert(node, host);
         }
         let (report_sender, reports) = mpsc::channel();
         Self {
-            settings: Arc::new(settings.clone()),
+            settings: settings.clone(),
             sim,
             hosts,
-            in_flight: InFlight::new(settings.network(rng.bits())),
+            network,
+            flights: Flights::default(),
+            cuts: BTreeSet::new(),
             reports,
             report_sender,
+            triggers: Vec::new(),
+            groups: BTreeSet::new(),
             history: History::default(),
             rng,
             application: None,
@@ -124,77 +201,109 @@ impl World for Turmoil {
         Instant::ZERO + self.sim.elapsed()
     }
 
-    /// # Panics
-    /// Panics if this engine doesn't [support](World::supports) the verb.
     fn apply(&mut self, verb: &Verb) {
-        let runs = |node| self.hosts.get(&node).is_some_and(|host| host.running);
+        let host = |node| self.hosts.get(&node);
+        let runs = |node| host(node).is_some_and(|host| !host.is_off());
         let applied = AppliedVerb {
             at: self.now(),
             verb: verb.clone(),
-            no_effect: verb.has_no_effect(runs, |_| false),
+            no_effect: verb.has_no_effect(runs, |node| host(node).is_some_and(|it| it.paused)),
         };
         self.history.applied.push(applied);
-        lock(&self.in_flight).network.apply(verb);
+        self.network.apply(verb);
+        self.cut_applications();
         match verb {
             Verb::Start { node, store } => self.start(*node, *store),
             Verb::Crash(node) => self.end(*node, RecordKind::Crashed),
+            Verb::CrashAtStore { node, durable } => self.crash_at_store(*node, Some(*durable)),
+            Verb::When { node, phase, then } => {
+                self.triggers.push((*node, *phase, (**then).clone()));
+            }
             Verb::Leave(node) => self.leave(*node),
-            Verb::Restart(node) => {
-                if self.host(*node).running {
-                    self.host(*node).restarts = true;
-                    self.leave(*node);
-                } else {
-                    self.start(*node, Store::Kept);
-                }
+            Verb::Restart(node) => self.restart(*node),
+            Verb::Pause(node) => self.set_paused(*node, true),
+            Verb::Stall(node) => self.stall(*node),
+            Verb::Resume(node) => self.set_paused(*node, false),
+            Verb::Disk { node, sync_time } => {
+                let host = self.host(*node);
+                host.sync_time = *sync_time;
+                host.update_disk();
             }
             Verb::Reload(node) => self.order(*node, Order::Reload),
+            Verb::Inject { to, bytes } => self.inject(*to, bytes),
             Verb::Join { node, pid, group } => {
+                self.groups.insert(group_name(group));
                 self.order(*node, Order::Join(*pid, group_name(group)));
+            }
+            Verb::Quit { node, pid, group } => {
+                self.order(*node, Order::Quit(*pid, group_name(group)));
             }
             Verb::Send {
                 node,
                 pid,
                 group,
                 len,
-            } => self.send(*node, *pid, group_name(group), *len),
-            Verb::Down(node) | Verb::Flush(node) | Verb::Up(node) => self.update_address(*node),
-            Verb::Key { node, .. } | Verb::File { node, .. } => {
-                let settings = Arc::clone(&self.settings);
-                if let Some(machine) = &mut self.host(*node).machine {
-                    machine.change(verb, settings.setup.as_ref());
+            } => self.send(*node, *pid, group, *len),
+            Verb::Down(node) | Verb::Flush(node) | Verb::Up(node) => self.on_interface(*node),
+            Verb::Install { node, .. } | Verb::Key { node, .. } | Verb::File { node, .. } => {
+                let host = self.hosts.get_mut(node);
+                if let Some(machine) = host.and_then(|host| host.machine.as_mut()) {
+                    machine.change(verb, self.settings.setup.as_ref());
                 }
             }
-            Verb::Quit { node, pid, group } => {
-                self.order(*node, Order::Quit(*pid, group_name(group)));
+            Verb::Heal => {
+                self.triggers.clear();
+                for node in self.settings.ids() {
+                    self.crash_at_store(node, None);
+                }
             }
-            Verb::Link { .. }
-            | Verb::Heal
-            | Verb::DropNext { .. }
-            | Verb::Twin { .. }
-            | Verb::Forget(_) => {}
-            Verb::Pause(_)
-            | Verb::Resume(_)
-            | Verb::CrashAtStore { .. }
-            | Verb::When { .. }
-            | Verb::Inject { .. } => panic!("this engine does not support: {verb}"),
+            Verb::Link { .. } | Verb::DropNext { .. } | Verb::Twin { .. } | Verb::Forget(_) => {}
         }
     }
 
+    fn configure(&mut self, node: NodeId, cib: &str) {
+        self.order(node, Order::Configure(cib.to_owned()));
+    }
+
+    /// # Panics
+    /// Panics if a task of a node or of the application does.
     fn step(&mut self, limit: Instant) -> bool {
-        if self.now() >= limit {
+        let began = self.now();
+        if began >= limit {
             return false;
         }
+        self.deliver_arrived();
         if let Err(error) = self.sim.step() {
-            panic!("a host failed at {}: {error}", self.now());
+            panic!("a host failed at {began}: {error}");
         }
+        let nodes: Vec<NodeId> = self.hosts.keys().copied().collect();
+        for &node in &nodes {
+            let has_panicked = self.hosts[&node].system.has_panicked();
+            assert!(!has_panicked, "a task of node {node} panicked at {began}");
+            self.send_outgoing(node, began);
+        }
+        let mut triggered = Vec::new();
         while let Ok((node, report)) = self.reports.try_recv() {
-            self.on_report(node, report);
+            self.on_report(node, report, &mut triggered);
+        }
+        for verb in triggered {
+            self.apply(&verb);
+        }
+        for node in nodes {
+            let host = &self.hosts[&node];
+            if host.crash_at_store.is_some() && host.system.disk.is_syncing() {
+                self.end(node, RecordKind::Crashed);
+            }
+            self.handle_deadlines(node);
         }
         true
     }
 
     fn status(&self, node: NodeId) -> Option<Status> {
-        self.hosts.get(&node)?.status.clone()
+        let host = self.hosts.get(&node)?;
+        // A node that waits for its first sync has no events yet.
+        let is_starting = matches!(host.daemon, Daemon::Runs(_));
+        host.status.clone().or(is_starting.then(Status::starting))
     }
 
     fn history(&self) -> &History {
@@ -202,57 +311,24 @@ impl World for Turmoil {
     }
 
     fn losses(&self) -> Losses {
-        let in_flight = lock(&self.in_flight);
-        let mut losses = in_flight.network.losses().clone();
-        for (at, flight) in in_flight.unreceived(self.now()) {
-            losses.count(*at, flight.from, flight.to, Cause::NotBound);
-        }
-        losses
+        self.network.losses().clone()
     }
 
-    fn supports(settings: &Settings, script: &Script) -> Result<(), Unsupported> {
-        let falls_back = |node: &NodeId| {
-            let machine = settings
-                .setup
-                .as_ref()
-                .and_then(|setup| setup.machines.get(node));
-            machine.is_some_and(|machine| machine.implementation.falls_back_to_loopback())
-        };
-        if !settings.managers.is_empty() {
-            return Err(Unsupported::Resources);
-        }
-        if settings.setup.as_ref().is_some_and(Setup::is_knet) {
-            return Err(Unsupported::Knet);
-        }
-        let mut started = BTreeSet::new();
-        for (_, verb) in script {
-            match verb {
-                Verb::Start { node, .. } | Verb::Restart(node) => {
-                    started.insert(*node);
-                }
-                Verb::Pause(_) | Verb::Resume(_) => return Err(Unsupported::Pause),
-                Verb::CrashAtStore { .. } | Verb::When { .. } => return Err(Unsupported::Moment),
-                Verb::Inject { .. } => return Err(Unsupported::Stranger),
-                // A daemon that isn't running yet doesn't poll, and it doesn't start without an address.
-                Verb::Flush(node) if !started.contains(node) => {}
-                Verb::Down(node) | Verb::Flush(node) if falls_back(node) => {
-                    return Err(Unsupported::LoopbackRebind);
-                }
-                _ => {}
-            }
+    fn supports(settings: &Settings, _: &Script) -> Result<(), Unsupported> {
+        let mut machines = settings.setup.iter().flat_map(|it| it.machines.values());
+        if machines.any(Machine::has_quorum_device) {
+            return Err(Unsupported::QuorumDevice);
         }
         Ok(())
     }
-}
-
-fn group_name(name: &str) -> GroupName {
-    GroupName::try_from(name).expect("group names in scripts are short")
 }
 
 impl Turmoil {
     /// Creates a world in which an application runs next to every node, like a program that embeds it. `application` is called on
     /// the node's host at each start with the handle to its production loop, and the returned future is polled until it completes
     /// or the host crashes. tokio's clock advances in virtual time. If the future panics, so does the world.
+    ///
+    /// A node can [lead](Node::lead), unless the settings give it a resource manager with a kernel.
     pub fn with_application<A: Future<Output = ()> + Send + 'static>(
         settings: &Settings,
         application: impl Fn(NodeId, Node) -> A + Send + Sync + 'static,
@@ -262,6 +338,23 @@ impl Turmoil {
             Box::pin(application(node, handle))
         }));
         world
+    }
+
+    /// Returns the disk of a node's machine.
+    ///
+    /// # Panics
+    /// Panics if there is no such node.
+    #[must_use]
+    pub fn disk(&self, node: NodeId) -> &Disk {
+        &self.hosts[&node].system.disk
+    }
+
+    /// Returns the nodes whose machines hold a resource now, whether or not their processes run.
+    #[must_use]
+    pub fn holders(&self, resource: &str) -> Vec<u32> {
+        let hosts = self.hosts.iter();
+        let holders = hosts.filter(|(_, host)| host.kernel.holds(self.now(), resource));
+        holders.map(|(node, _)| node.0).collect()
     }
 
     fn host(&mut self, node: NodeId) -> &mut Host {
@@ -275,113 +368,26 @@ impl Turmoil {
         self.history.record(at, life, kind);
     }
 
-    fn start(&mut self, node: NodeId, store: Store) {
-        if self.host(node).running {
-            return;
-        }
-        let implementation = self
-            .host(node)
-            .machine
-            .as_ref()
-            .map_or(Implementation::Ringwright, |machine| machine.implementation);
-        let loads = implementation.startup_delay(&mut self.rng);
-        let (seed, channel) = (self.rng.bits(), self.report_sender.clone());
-        let (give, take) = orders::unbounded_channel();
-        let (settings, in_flight) = (Arc::clone(&self.settings), Arc::clone(&self.in_flight));
-        let application = self.application.clone();
+    /// Arms or disarms a crash during the next sync.
+    fn crash_at_store(&mut self, node: NodeId, durable: Option<bool>) {
         let host = self.host(node);
-        if store == Store::Lost && host.store.stable() != Stable::default() {
-            host.store = MemoryStore::default();
-        }
-        let life = host::Incarnation {
-            settings,
-            machine: host.machine.clone(),
-            loads,
-            in_flight,
-            address: host.address.subscribe(),
-            seed,
-            store: host.store.clone(),
-            orders: take,
-            reporter: Reporter { node, channel },
-            application,
-        };
-        *host.slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(life);
-        host.orders = Some(give);
-        host.running = true;
-        self.record(node, RecordKind::Started(store));
-        self.sim.bounce(host_name(node));
-    }
-
-    /// Ends a daemon, if it is running.
-    fn end(&mut self, node: NodeId, how: RecordKind) {
-        if !self.host(node).running {
-            return;
-        }
-        self.sim.crash(host_name(node));
-        self.record(node, how);
-        let host = self.host(node);
-        host.running = false;
-        host.status = None;
-        host.orders = None;
-        host.life.number += 1;
-        if std::mem::take(&mut self.host(node).restarts) {
-            self.start(node, Store::Kept);
+        if matches!(host.daemon, Daemon::Runs(_)) {
+            host.crash_at_store = durable;
+            host.update_disk();
         }
     }
 
-    fn leave(&mut self, node: NodeId) {
-        if self.host(node).status.is_some() {
-            self.order(node, Order::Leave);
-        } else {
-            // The node has no socket to announce its leave.
-            self.end(node, RecordKind::Left);
-        }
-    }
-
-    /// Makes a running daemon reload its file, like [`Step`](crate::Step).
-    fn reload(&mut self, node: NodeId) {
-        let machine = self.hosts[&node].machine.as_ref();
-        let implementation =
-            machine.map_or(Implementation::Ringwright, |machine| machine.implementation);
-        let start = {
-            let in_flight = lock(&self.in_flight);
-            settings::start(
-                &self.settings,
-                node,
-                machine,
-                in_flight.network.interface(node),
-            )
-        };
-        match start {
-            Start::Runs(boot) => self.order(node, Order::Reconfigure(Box::new(boot.config))),
-            Start::Waits if implementation == Implementation::Ringwright => self.leave(node),
-            _ => {}
-        }
-    }
-
-    /// Notifies a ringwright daemon if its address has become usable or unusable.
-    fn update_address(&mut self, node: NodeId) {
-        let usable = {
-            let in_flight = lock(&self.in_flight);
-            let interface = in_flight.network.interface(node);
-            let meant = interface.configured_addresses().first();
-            meant.is_some_and(|&address| interface.is_usable(address))
-        };
-        let address = &self.host(node).address;
-        if *address.borrow() != usable {
-            address.send_replace(usable);
-        }
-    }
-
+    /// Gives an order to a daemon that is awake; clients don't retry.
     fn order(&mut self, node: NodeId, order: Order) {
-        if let Some(orders) = &self.host(node).orders {
+        let host = self.host(node);
+        if let (Daemon::Runs(orders), true) = (&host.daemon, host.is_awake()) {
             // A node that is ending ignores orders.
             let _ = orders.send(order);
         }
     }
 
-    fn send(&mut self, node: NodeId, pid: u32, group: GroupName, len: usize) {
-        let life = self.host(node).life;
+    fn send(&mut self, node: NodeId, pid: u32, group: &str, len: usize) {
+        let (life, group) = (self.host(node).life, group_name(group));
         let number = u32::try_from(self.history.sent.len()).expect("few messages");
         let message = MessageId(number);
         self.history.sent.push(Sent {
@@ -394,54 +400,71 @@ impl Turmoil {
         self.order(node, Order::Send(pid, group, message, payload));
     }
 
-    fn on_report(&mut self, node: NodeId, report: HostReport) {
-        if !self.host(node).running {
+    fn on_report(&mut self, node: NodeId, report: HostReport, triggered: &mut Vec<Verb>) {
+        if !matches!(self.host(node).daemon, Daemon::Runs(_)) {
             return;
         }
         match report {
-            HostReport::Event(event) => {
-                let reload = matches!(event, Event::Reload { .. });
-                self.record(node, RecordKind::Event(event));
-                if reload {
-                    self.reload(node);
+            HostReport::Event(event) => match *event {
+                NodeEvent::Node(event) => self.on_event(node, event, triggered),
+                NodeEvent::Group(event) if self.is_scripted(&event) => {
+                    let kind = self.history.group_record(event);
+                    self.record(node, kind);
                 }
-            }
+                NodeEvent::Resource(event) => self.record(node, RecordKind::Resource(event)),
+                _ => {}
+            },
             HostReport::Sent(message) => self.record(node, RecordKind::Sent(message)),
             HostReport::Status(status) => self.host(node).status = Some(*status),
-            HostReport::Waits => self.record(node, RecordKind::Waits),
-            HostReport::Bound(address) => self.record(node, RecordKind::Bound(address)),
-            HostReport::Unbound => self.record(node, RecordKind::Unbound),
             HostReport::Ended(end) => self.end(node, RecordKind::Ended(end)),
             HostReport::Left => self.end(node, RecordKind::Left),
-            HostReport::Group(group::Event::Message {
-                group,
-                from,
-                payload,
-            }) => {
-                let message = self.history.recognise(from, &group, &payload);
-                self.record(
-                    node,
-                    RecordKind::Delivered {
-                        message,
-                        from,
-                        group,
-                    },
-                );
+            HostReport::Call(call) => self.on_kernel(node, call),
+            HostReport::Revoke(of, ticket, reply) => {
+                let arrival = self.network.arrival_time(self.now(), node, of);
+                let arrival =
+                    arrival.filter(|_| self.on_kernel(of, |it, now| it.on_request(now, ticket)));
+                if let Some(at) = arrival.and_then(|at| self.network.arrival_time(at, of, node)) {
+                    // The request may have been given up.
+                    let _ = reply.send(at);
+                }
             }
-            HostReport::Group(group::Event::Membership {
-                group,
-                members,
-                joined,
-                left,
-            }) => self.record(
-                node,
-                RecordKind::Membership {
-                    group,
-                    members,
-                    joined,
-                    left,
-                },
-            ),
         }
+    }
+
+    /// Returns false for the application's groups, whose messages the checkers don't know.
+    fn is_scripted(&self, event: &group::Event) -> bool {
+        let (group::Event::Message { group, .. } | group::Event::Membership { group, .. }) = event;
+        self.groups.contains(group)
+    }
+
+    fn on_event(&mut self, node: NodeId, event: Event, triggered: &mut Vec<Verb>) {
+        let (now, phase) = (self.now(), phase_entered(&event));
+        let due = self
+            .triggers
+            .extract_if(.., |(of, at, _)| (*of, Some(*at)) == (node, phase));
+        triggered.extend(due.map(|(_, _, verb)| verb));
+        if event == Event::Ring(ring::Event::Gather(GatherReason::TokenLost))
+            && let Some(interface_poll) = &mut self.host(node).interface_poll
+        {
+            interface_poll.on_token_loss(now);
+        }
+        let reloads = matches!(event, Event::Reload { .. });
+        self.record(node, RecordKind::Event(event));
+        if reloads {
+            self.reload(node);
+        }
+    }
+
+    /// Calls `act` on a machine's kernel, and records the resources gained and lost.
+    fn on_kernel<T>(&mut self, node: NodeId, act: impl FnOnce(&mut Kernel, Instant) -> T) -> T {
+        let (now, host) = (self.now(), self.hosts.get_mut(&node).expect("a node"));
+        let before = host.kernel.held().clone();
+        let result = act(&mut host.kernel, now);
+        let mut life = host.life;
+        // Everything held was started by the last process.
+        life.number = life.number.saturating_sub(host.is_off().into());
+        self.history
+            .record_holdings(now, life, [&before, host.kernel.held()], |at| at);
+        result
     }
 }

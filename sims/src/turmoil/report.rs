@@ -1,24 +1,28 @@
 //! Reports from a simulated host to the world.
 
-use std::net::IpAddr;
 use std::sync::mpsc;
 
-use ringwright_node::{Event, NodeId, group};
+use ringwright::NodeEvent;
+use ringwright_node::manager::Ticket;
+use ringwright_node::{Instant, NodeId};
+use tokio::sync::oneshot;
 
 use crate::history::MessageId;
-use crate::host::Exit;
+use crate::host::{Exit, Kernel};
 use crate::world::Status;
 
+/// A system call, with the true time.
+pub(super) type Call = Box<dyn FnOnce(&mut Kernel, Instant) + Send>;
+
 pub(super) enum HostReport {
-    Event(Event),
-    Group(group::Event),
+    Event(Box<NodeEvent>),
     Sent(MessageId),
     Status(Box<Status>),
-    Waits,
-    Bound(IpAddr),
-    Unbound,
     Ended(Exit),
     Left,
+    Call(Call),
+    /// A request to another host to release its leases. The answer is the time at which its proof arrives.
+    Revoke(NodeId, Ticket, oneshot::Sender<Instant>),
 }
 
 #[derive(Clone)]

@@ -139,12 +139,31 @@ fn a_minority_does_not_vouch_for_itself_after_a_reload() {
 fn a_cut_while_a_host_changes_to_corosync_costs_no_address() {
     for nodes in [3, 4, 5] {
         let mut c = running(managed(nodes, "transport: udpu", &[]));
-        c.leave(2).pass(secs(1)).change_to_corosync(2);
+        c.leave(2).pass(secs(1)).apply(&Verb::Install {
+            node: n(2),
+            implementation: ringwright_sims::Implementation::Corosync3_1_7,
+        });
         start(&mut c, 2);
         let is_called =
             |c: &Step| c.node(n(1)).unwrap().engine().ring().phase() == PhaseName::Gather;
         assert!(c.within(secs(5), is_called));
         c.isolate(&[nodes]).pass(secs(30));
+        assert_held(&c);
+    }
+}
+
+/// The token takes longer than a lease from the first member that installs the ring to the last.
+#[test]
+fn a_slow_node_that_joins_costs_no_address() {
+    for slow in [2, 3, 5] {
+        let mut c = running(managed(5, "transport: udpu", &[]));
+        let all = [1, 2, 3, 4, 5];
+        c.leave(slow).pass(secs(5));
+        let link = distant(Duration::from_millis(300));
+        c.link(&all, &[slow], link.clone())
+            .link(&[slow], &all, link);
+        start(&mut c, slow);
+        c.until_one_ring();
         assert_held(&c);
     }
 }

@@ -56,7 +56,7 @@ Examples:
   ringwright cmap runtime.members
   ringwright decode boot3.pcap
   ringwright replay node.journal
-  ringwright sim run s09 --as corosync-2.4.3
+  ringwright sim run master1
   ringwright bench convergence --nodes 3,8,16 --faults kill
   ringwright explain n1.log n2.log corosync.conf
   ringwright place --node-down node1 cluster.xml"

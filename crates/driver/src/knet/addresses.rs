@@ -96,6 +96,7 @@ impl Addresses {
         let task = tokio::spawn(async move {
             loop {
                 tokio::select! {
+                    biased;
                     () = states.closed() => return,
                     changed = address.changed() => if changed.is_err() { return },
                 }
@@ -119,6 +120,7 @@ impl Addresses {
         tokio::spawn(async move {
             loop {
                 tokio::select! {
+                    biased;
                     () = any.closed() => return,
                     changed = states.changed() => if changed.is_err() { return },
                 }

@@ -16,10 +16,10 @@ use tokio::time;
 
 use super::ports::{Ports, links};
 use super::{Knet, log};
+use crate::host::Report;
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
-use crate::udp::refusals::Report;
-use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket};
+use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, host};
 
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
@@ -94,7 +94,7 @@ impl Clock {
     fn start() -> io::Result<Self> {
         Ok(Self {
             origin: time::Instant::now(),
-            at_origin: monotonic()?,
+            at_origin: host::simulated().map_or_else(monotonic, |host| Ok(host.since_1970()))?,
         })
     }
 
@@ -120,6 +120,16 @@ fn monotonic() -> io::Result<Duration> {
     use std::time::{SystemTime, UNIX_EPOCH};
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
     since_1970.map_err(io::Error::other)
+}
+
+/// Returns bytes that nobody can predict, except in a simulation.
+fn secret() -> io::Result<[u8; 32]> {
+    let mut secret = [0; 32];
+    match host::simulated() {
+        Some(host) => secret[..8].copy_from_slice(&host.random().to_le_bytes()),
+        None => File::open("/dev/urandom")?.read_exact(&mut secret)?,
+    }
+    Ok(secret)
 }
 
 impl Layer {
@@ -190,8 +200,7 @@ impl Layer {
 
 impl KnetSocket {
     pub(super) fn bind(knet: &Knet) -> io::Result<Self> {
-        let mut seed = [0; 32];
-        File::open("/dev/urandom")?.read_exact(&mut seed)?;
+        let seed = secret()?;
         let clock = Clock::start()?;
         let slots = Slots::new(knet.links.credentials.as_ref(), &seed);
         let protocol = Protocol::new(clock.now(), knet.links.config.clone(), slots);
@@ -315,7 +324,7 @@ impl KnetSocket {
                 rest = &rest[others.unwrap_or(rest.len())..];
                 continue;
             };
-            let Some(run) = coalescer.next_run(&mut rest, port.sender().segments_max()) else {
+            let Some(run) = coalescer.next_run(&mut rest, port.segments_max()) else {
                 break;
             };
             let before = (port.counters.unsent, port.retries);

@@ -6,16 +6,14 @@
 //!
 //! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't wait for the file system's journal.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use ringwright_replica::{Log, Record};
 use tracing::error;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::private_files;
+use crate::files::{self, File};
 
 const MAGIC: &[u8; 8] = b"rwreplic";
 const HEADER_LEN: usize = 24;
@@ -81,7 +79,7 @@ fn read(bytes: &[u8]) -> Option<(Log, usize)> {
 impl Disk {
     /// Opens the log of the replica `name`. A damaged one is renamed, and the replica gets everything from the others.
     pub(super) fn open(directory: &Path, name: &str) -> io::Result<(Self, Log)> {
-        private_files::open_directory(directory)?;
+        files::open_directory(directory)?;
         // Percent-encoded, so that different names have different files.
         let encode = |byte: u8| {
             if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
@@ -92,11 +90,11 @@ impl Disk {
         };
         let name: String = name.bytes().map(encode).collect();
         let path = directory.join(format!("replica-{name}.log"));
-        let content = private_files::read(&path)?.unwrap_or_default();
+        let content = files::read(&path)?.unwrap_or_default();
         let (log, len) = if let Some(read) = read(&content) {
             read
         } else {
-            let aside = private_files::set_aside(&path)?;
+            let aside = files::set_aside(&path)?;
             let (path, aside) = (path.display(), aside.display());
             error!(
                 "{path} is damaged: kept as {aside}; this replica gets its state from the others"
@@ -104,7 +102,7 @@ impl Disk {
             (Log::default(), 0)
         };
         let disk = Self {
-            file: private_files::open_or_create(&path)?,
+            file: files::open_or_create(&path)?,
             directory: directory.to_owned(),
             path,
             len: len as u64,
@@ -120,7 +118,7 @@ impl Disk {
         let known_end = self.end.take();
         let len = bytes.len() as u64;
         if whole.is_some() {
-            self.file = private_files::replace(&self.directory, &self.path, &bytes)?;
+            self.file = files::replace(&self.directory, &self.path, &bytes)?;
             (self.len, self.end) = (len, Some(len));
             return Ok(());
         }

@@ -9,7 +9,7 @@ use ringwright_node::PAYLOAD_MAX;
 use tokio::sync::{mpsc, watch};
 use tracing::error;
 
-use crate::GroupSender;
+use crate::{GroupSender, host};
 
 /// Length of a part in bytes. Messages up to this length go whole.
 const PART: usize = PAYLOAD_MAX / 2;
@@ -32,7 +32,7 @@ impl Outgoing {
     pub(super) fn new(session: GroupSender) -> Self {
         let (messages, mut queue) = mpsc::unbounded_channel::<(u64, Vec<u8>)>();
         let (cancellations, current) = watch::channel(0);
-        tokio::spawn(async move {
+        tokio::spawn(host::in_process(async move {
             while let Some((before, message)) = queue.recv().await {
                 // The replica's task notices if the session has ended.
                 if message.len() <= PART {
@@ -45,7 +45,7 @@ impl Outgoing {
                     }
                 }
             }
-        });
+        }));
         Self {
             messages,
             cancellations,

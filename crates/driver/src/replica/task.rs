@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use ringwright_node::{Event, GroupName, group};
 use ringwright_replica::{Config, Log, Output, Record};
@@ -12,14 +12,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::{JoinHandle, spawn_blocking};
+use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{error, info, warn};
 
 use super::disk::Disk;
 use super::parts::{Incoming, Outgoing};
 use super::{ApplyError, OpenError, Replication, State};
-use crate::{GroupSession, Node, NodeEvent, Reader, Refused};
+use crate::clock::Clock;
+use crate::{GroupSession, Node, NodeEvent, Reader, Refused, host};
 
 /// Process id of replicas, which limits a node to one replica of each name.
 const PID: u32 = 0x7270;
@@ -110,8 +111,7 @@ struct Task<S: State> {
     outgoing: Outgoing,
     incoming: Incoming,
     members: BTreeSet<u32>,
-    /// The origin of the replica's times.
-    started: Instant,
+    clock: Clock,
     in_memory: bool,
     disk: Option<Disk>,
     /// After a failed write: when to retry.
@@ -119,7 +119,7 @@ struct Task<S: State> {
     /// Records to be written, and the number of the last one.
     records: Vec<Record>,
     last: u64,
-    writing: Option<JoinHandle<Written>>,
+    writing: Option<JoinHandle<io::Result<Written>>>,
     /// The callers by the numbers of their commands.
     callers: BTreeMap<u64, (Ticket, oneshot::Sender<Vec<u8>>)>,
     /// Pending reads by number, and the last number.
@@ -149,8 +149,9 @@ pub(super) async fn start<S: State>(
     let (disk, log) = match settings.directory {
         Some(directory) => {
             let path = directory.clone();
-            let opened = spawn_blocking(move || Disk::open(&directory, &name)).await;
-            let opened = opened.map_err(io::Error::other).flatten();
+            let opened = host::on_disk(move || Disk::open(&directory, &name))
+                .await
+                .flatten();
             let (disk, log) = opened.map_err(|error| OpenError::Store(path, error))?;
             (Some(disk), log)
         }
@@ -169,8 +170,8 @@ pub(super) async fn start<S: State>(
         });
         listed.await.map_err(OpenError::Refused)?
     };
-    let config = Config::new(node.me().0, replicas, seed());
-    let started = Instant::now();
+    let config = Config::new(node.me().0, replicas, host::unique());
+    let clock = Clock::start();
     let typed = Typed {
         state,
         is_unreadable: false,
@@ -186,7 +187,7 @@ pub(super) async fn start<S: State>(
         feed,
         replica,
         members: BTreeSet::new(),
-        started,
+        clock,
         in_memory: disk.is_none(),
         disk,
         retry_at: None,
@@ -202,26 +203,29 @@ pub(super) async fn start<S: State>(
     };
     // Events arrive through the feed.
     task.session.detach();
-    tokio::spawn(task.run(requests));
+    tokio::spawn(host::in_process(task.run(requests)));
     Ok(())
-}
-
-/// Returns a number that is unique to this replica.
-fn seed() -> u64 {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    let nanos = since_1970.unwrap_or_default().as_nanos();
-    let mixed = nanos ^ u128::from(std::process::id()) << 40 ^ u128::from(Ticket::new().0) << 56;
-    xxhash_rust::xxh3::xxh3_64(&mixed.to_le_bytes())
 }
 
 impl<S: State> Task<S> {
     async fn run(mut self, mut requests: mpsc::UnboundedReceiver<ReplicaRequest<S>>) {
         loop {
-            let deadline = self.replica.poll_timeout().map(|at| self.started + at);
+            let deadline = self.replica.poll_timeout().map(|at| self.clock.after(at));
             // A large snapshot takes its time: don't begin another round before it has arrived.
             let deadline = deadline.filter(|_| !self.incoming.is_receiving());
             let deadline = deadline.into_iter().chain(self.retry_at).min();
             tokio::select! {
+                // Whatever comes first, events and requests are taken below.
+                biased;
+                written = written(&mut self.writing) => self.on_written(written),
+                () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                    self.replica.on_timeout(self.now());
+                    self.retry_at.take_if(|at| *at <= Instant::now());
+                }
+                request = requests.recv() => match request {
+                    Some(request) => self.on_request(request),
+                    None => return,
+                },
                 event = self.feed.recv() => match event {
                     Ok(event) => self.on_event(event),
                     Err(RecvError::Lagged(_)) => {
@@ -231,15 +235,6 @@ impl<S: State> Task<S> {
                     }
                     Err(RecvError::Closed) => return,
                 },
-                request = requests.recv() => match request {
-                    Some(request) => self.on_request(request),
-                    None => return,
-                },
-                written = written(&mut self.writing) => self.on_written(written),
-                () = sleep_until(deadline.unwrap_or(self.started)), if deadline.is_some() => {
-                    self.replica.on_timeout(self.now());
-                    self.retry_at.take_if(|at| *at <= Instant::now());
-                }
             }
             // Events and requests received meanwhile share the disk's next write.
             let missed = loop {
@@ -268,7 +263,7 @@ impl<S: State> Task<S> {
     }
 
     fn now(&self) -> Duration {
-        self.started.elapsed()
+        self.clock.elapsed()
     }
 
     fn on_event(&mut self, event: NodeEvent) {
@@ -444,10 +439,10 @@ impl<S: State> Task<S> {
         }
         if let Some(mut disk) = self.disk.take() {
             let (records, last) = (std::mem::take(&mut self.records), self.last);
-            self.writing = Some(spawn_blocking(move || {
+            self.writing = Some(tokio::spawn(host::on_disk(move || {
                 let written = disk.write(&records).map(|()| last);
                 (disk, written.map_err(|error| (error, records)))
-            }));
+            })));
         }
     }
 
@@ -466,12 +461,12 @@ impl<S: State> Task<S> {
 }
 
 /// Waits for the current write.
-async fn written(writing: &mut Option<JoinHandle<Written>>) -> Written {
+async fn written(writing: &mut Option<JoinHandle<io::Result<Written>>>) -> Written {
     loop {
         if let Some(handle) = writing {
             let written = handle.await;
             *writing = None;
-            if let Ok(written) = written {
+            if let Ok(Ok(written)) = written {
                 return written;
             }
         }

@@ -36,12 +36,16 @@ impl<E: Executor> Jobs<E> {
         }
     }
 
+    fn spawn(&mut self, job: impl Future<Output = Option<Input>> + Send + 'static) -> AbortHandle {
+        self.tasks.spawn(crate::host::in_process(job))
+    }
+
     /// Executes an action. The node limits how many run at a time.
     pub(crate) fn act(&mut self, clock: Clock, action: Action) {
         let executor = Arc::clone(&self.executor);
         let lease = action.lease.map(|lease| lease.map(|at| clock.at(at)));
         let attempt = action.attempt;
-        let task = self.tasks.spawn(async move {
+        let task = self.spawn(async move {
             let outcome = execute(&*executor, &action, lease).await;
             Some(Input::Done { attempt, outcome })
         });
@@ -64,7 +68,7 @@ impl<E: Executor> Jobs<E> {
     ) {
         let executor = Arc::clone(&self.executor);
         let at = clock.at(until);
-        self.tasks.spawn(async move {
+        self.spawn(async move {
             // Too late: the kernel has released the resource, or is about to. Don't request a time in the past.
             let renewal = if at <= Instant::now() {
                 Renewal::TooLate
@@ -90,7 +94,7 @@ impl<E: Executor> Jobs<E> {
     ) {
         let executor = Arc::clone(&self.executor);
         let until = clock.at(until);
-        self.tasks.spawn(async move {
+        self.spawn(async move {
             let revoked = timeout_at(until, executor.revoke(node, ticket)).await;
             (revoked == Ok(true)).then_some(Input::Revoked { attempt })
         });
@@ -118,7 +122,7 @@ impl<E: Executor> Jobs<E> {
     fn tell(&mut self, job: impl Future<Output = ()> + Send + 'static) {
         let (running, ended) = oneshot::channel();
         let last = self.told.replace(ended);
-        self.tasks.spawn(async move {
+        self.spawn(async move {
             if let Some(last) = last {
                 let _ = last.await;
             }
@@ -131,7 +135,7 @@ impl<E: Executor> Jobs<E> {
     /// Runs a fence agent.
     pub(crate) fn fence(&mut self, attempt: AttemptId, request: Fencing) {
         let executor = Arc::clone(&self.executor);
-        let task = self.tasks.spawn(async move {
+        let task = self.spawn(async move {
             let outcome = executor.fence(&request).await;
             Some(Input::Done { attempt, outcome })
         });

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::Executor;
-use crate::{Driver, Ended, Node, Refused, StartError, Store, Udp};
+use crate::{Driver, Ended, Node, Refused, StartError, Store, Transport, host};
 
 /// When this node's leadership expires; `None` if it doesn't lead.
 type Lead = watch::Sender<Option<Instant>>;
@@ -83,21 +83,20 @@ impl Executor for Leaders {
     }
 }
 
-/// Starts a node that can lead. `unix_at_zero` is the current Unix time in seconds.
+/// Starts a node that can lead.
 pub(crate) fn start(
     config: Config,
-    unix_at_zero: u64,
     seed: u64,
-    udp: Udp,
+    transport: impl Transport,
     store: impl Store,
     address: watch::Receiver<bool>,
 ) -> Result<Node, StartError> {
     let settings = Settings::default()
-        .with_unix_at_zero(unix_at_zero)
+        .with_unix_at_zero(host::since_1970().as_secs())
         .with_exact_leases(true);
     let config = config.with_resources(Some(settings));
     let leaders = Leaders::default();
-    let mut node = Driver::start_with(config, seed, udp, store, address, leaders.clone())?;
+    let mut node = Driver::start_with(config, seed, transport, store, address, leaders.clone())?;
     node.resources.leaders = Some(leaders);
     Ok(node)
 }
@@ -121,6 +120,7 @@ impl Leadership {
     /// Waits until this node leads. Cancel safe.
     pub async fn won(&mut self) -> Result<(), Ended> {
         tokio::select! {
+            biased;
             ended = self.node.ended() => Err(ended),
             _ = self.until.wait_for(|until| is_ahead(*until)) => Ok(()),
         }
@@ -134,6 +134,7 @@ impl Leadership {
                 return;
             };
             tokio::select! {
+                biased;
                 _ = self.until.changed() => {}
                 () = sleep_until(until) => {}
             }
@@ -182,7 +183,8 @@ fn resource(name: &str) -> String {
 
 impl Node {
     /// Becomes a candidate for the leadership `name`: at most one candidate leads at any time, and another takes over soon after the leader
-    /// is gone. Names consist of letters, digits, `-`, `_` and `.`. Only for nodes started by [`Node::builder`].
+    /// is gone. Names consist of letters, digits, `-`, `_` and `.`. Only for nodes started by [`Node::builder`] or
+    /// [`Driver::start_leading`].
     ///
     /// Waits until the cluster has a quorum. [`Leadership::won`] waits for the outcome.
     ///
@@ -230,8 +232,13 @@ impl Node {
     }
 
     async fn set_candidate(&self, name: &str, is_candidate: bool) -> Result<(), Refused> {
+        let me = self.me;
+        let own_name = self.query(move |node| {
+            let status = node.manager()?.shared().nodes.get(&me)?;
+            Some(status.name.clone())
+        });
         let change = Change::Attribute {
-            node: self.me.to_string(),
+            node: own_name.await?.unwrap_or_else(|| me.to_string()),
             name: resource(name),
             value: is_candidate.then(|| "true".to_owned()),
         };

@@ -7,7 +7,8 @@ use std::path::Path;
 use ringwright_node::manager::StoredCib;
 use tracing::{error, warn};
 
-use crate::private_files::{self, ignore_missing, replace, set_aside, with_path};
+use crate::files::{self, replace, set_aside};
+use crate::private_files;
 
 const CURRENT: &str = "cib.xml";
 const PREVIOUS: &str = "cib.previous.xml";
@@ -16,7 +17,7 @@ const PREVIOUS: &str = "cib.previous.xml";
 pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
     for name in [CURRENT, PREVIOUS] {
         let path = directory.join(name);
-        let Some(content) = private_files::read(&path)? else {
+        let Some(content) = files::read(&path)? else {
             continue;
         };
         let text = String::from_utf8_lossy(&content);
@@ -54,14 +55,7 @@ pub(super) fn restrict(directory: &Path) {
 /// Makes a configuration the current one; the current one becomes the previous one.
 pub(super) fn save(directory: &Path, base: &StoredCib) -> io::Result<()> {
     let current = directory.join(CURRENT);
-    let previous = directory.join(PREVIOUS);
-    let linked = directory.join("cib.previous.new");
-    let keep = || {
-        ignore_missing(fs::remove_file(&linked))?;
-        ignore_missing(fs::hard_link(&current, &linked))?;
-        ignore_missing(fs::rename(&linked, &previous))
-    };
-    keep().map_err(|error| with_path(&previous, &error))?;
+    files::keep_copy(&current, &directory.join(PREVIOUS))?;
     replace(directory, &current, base.encode().as_bytes()).map(drop)
 }
 

@@ -9,7 +9,7 @@ use ringwright_node::{NodeId, Stable};
 
 use super::number::Number;
 use super::{Store, base};
-use crate::private_files;
+use crate::{files, host};
 
 /// Stores state in corosync's files in a directory (`system.state_dir`, by default `/var/lib/corosync`):
 ///
@@ -43,8 +43,10 @@ impl FileStore {
     /// are accepted.
     pub fn open(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
         let directory = directory.into();
-        private_files::open_directory(&directory)?;
-        base::restrict(&directory);
+        files::open_directory(&directory)?;
+        if host::simulated().is_none() {
+            base::restrict(&directory);
+        }
         Ok(Self {
             ring_id: Number::new(directory.join(format!("ringid_{me}"))),
             tracking: Number::new(directory.join("ev_tracking")),
@@ -81,10 +83,9 @@ impl Store for FileStore {
     }
 
     async fn save(&mut self, stable: Stable) -> io::Result<()> {
-        // The disk may be slow: don't block the runtime's other tasks.
         let mut store = self.clone();
         let write = move || store.write(stable).map(|()| store);
-        *self = tokio::task::spawn_blocking(write).await??;
+        *self = host::on_disk(write).await??;
         Ok(())
     }
 
@@ -97,7 +98,7 @@ impl Store for FileStore {
         base: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
         let directory = self.directory.clone();
-        async move { tokio::task::spawn_blocking(move || base::save(&directory, &base)).await? }
+        async move { host::on_disk(move || base::save(&directory, &base)).await? }
     }
 }
 

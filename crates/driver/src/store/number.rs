@@ -1,14 +1,12 @@
 //! Stores a number in its own file, in corosync's format.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tracing::{info, warn};
 
-use crate::private_files::{open_file, replace, set_aside, with_path};
+use crate::files::{self, File, replace, set_aside};
 
 /// A file of N bytes. It stays open, so that it can still be written when there is no space or descriptor for a new one.
 #[derive(Clone, Debug)]
@@ -28,18 +26,13 @@ impl<const N: usize> Number<N> {
         &mut self,
         is_plausible: impl Fn([u8; N]) -> bool,
     ) -> io::Result<Option<[u8; N]>> {
-        let error = |error| with_path(&self.path, &error);
-        let Some(file) = open_file(&self.path).map_err(error)? else {
+        let Some(content) = files::read(&self.path)? else {
             return Ok(None);
         };
-        let len = file.metadata().map_err(error)?.len();
-        let mut content = [0; N];
-        if len == N as u64 {
-            file.read_exact_at(&mut content, 0).map_err(error)?;
-            if is_plausible(content) {
-                self.file = Some(Arc::new(file));
-                return Ok(Some(content));
-            }
+        let len = content.len();
+        if let Some(number) = content.try_into().ok().filter(|it| is_plausible(*it)) {
+            self.file = files::open(&self.path)?.map(Arc::new);
+            return Ok(Some(number));
         }
         let path = self.path.display();
         let kept = match set_aside(&self.path) {
@@ -58,9 +51,7 @@ impl<const N: usize> Number<N> {
                 Ok(())
             }
             Err(error) => {
-                // Ignore a file that has been deleted, or replaced without being reopened.
-                let is_there = |file: &&Arc<File>| file.metadata().is_ok_and(|it| it.nlink() > 0);
-                let Some(file) = self.file.as_ref().filter(is_there) else {
+                let Some(file) = self.file.as_ref().filter(|file| file.is_there()) else {
                     return Err(error);
                 };
                 let written = file.write_all_at(&content, 0);

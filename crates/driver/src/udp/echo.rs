@@ -1,6 +1,6 @@
 //! Pings the hosts of other nodes (ICMP and `ICMPv6` echo).
 
-use std::future::pending;
+use std::future::{pending, poll_fn};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -11,6 +11,7 @@ use tokio::net::UdpSocket;
 use tokio::time;
 
 use super::knock::Knocks;
+use crate::host::{self, Endpoint};
 
 /// Time after the last ping when a raw socket is closed, since the kernel copies all of the host's ICMP packets to it.
 const OPEN_TIME: Duration = Duration::from_secs(2);
@@ -25,6 +26,8 @@ pub(crate) struct Echo {
     /// True if this process may not ping.
     forbidden: bool,
     knocks: Knocks,
+    /// The socket of a simulated machine, in place of the rest.
+    simulated: Option<Box<dyn Endpoint>>,
 }
 
 #[derive(Debug)]
@@ -43,6 +46,15 @@ type Cookie = [u8; 8];
 impl Echo {
     /// Pings a host once. Does nothing if this process may not ping.
     pub(crate) fn ping(&mut self, own: IpAddr, host: IpAddr) {
+        if let Some(machine) = host::simulated() {
+            if self.simulated.is_none() {
+                self.simulated = machine.bind(SocketAddr::new(own, 0), true).ok();
+            }
+            if let Some(endpoint) = &self.simulated {
+                endpoint.send(SocketAddr::new(host, 0), &[]);
+            }
+            return;
+        }
         if self.open.is_none() && !self.forbidden {
             self.open = Open::new(own).ok();
             self.forbidden = self.open.is_none();
@@ -60,6 +72,9 @@ impl Echo {
 
     /// Waits for a packet.
     pub(crate) async fn ready(&self) {
+        if let Some(endpoint) = &self.simulated {
+            return poll_fn(|cx| endpoint.poll_ready(cx)).await;
+        }
         match &self.open {
             // The next receive returns the error again.
             Some(open) => tokio::select! {
@@ -73,6 +88,9 @@ impl Echo {
 
     /// Returns the next host that has answered.
     pub(crate) fn answer(&mut self) -> Option<IpAddr> {
+        if let Some(endpoint) = &self.simulated {
+            return endpoint.receive().map(|(from, _)| from.ip());
+        }
         let host = self.reply().or_else(|| self.knocks.answer())?;
         self.knocks.forget(host);
         Some(host)

@@ -49,7 +49,7 @@ impl Multicast {
         let mut rest = datagrams;
         while let Some(run) = self
             .coalescer
-            .next_run(&mut rest, self.sender.sender().segments_max())
+            .next_run(&mut rest, self.sender.segments_max())
         {
             let address = match run.to {
                 Target::All => Some(self.group_address),

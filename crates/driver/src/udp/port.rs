@@ -1,5 +1,6 @@
 //! A UDP socket.
 
+use std::future::poll_fn;
 use std::io;
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::os::fd::AsRawFd;
@@ -18,8 +19,9 @@ use tokio::time;
 
 use super::coalesce::Run;
 use super::receiver::Receiver;
-use super::refusals::{self, Report};
-use crate::Counters;
+use super::refusals;
+use crate::host::{self, Endpoint, Report};
+use crate::{BATCH_MAX, Counters};
 
 /// Kernel buffer size requested for each direction, the same as corosync's. The kernel limits it to `net.core.rmem_max` and
 /// `net.core.wmem_max`.
@@ -42,16 +44,24 @@ const DRAIN_MAX: usize = 1 << 16;
 /// A UDP socket with its receive buffers.
 #[derive(Debug)]
 pub(crate) struct Port {
-    /// Only watched for input: otherwise each datagram sent would wake the runtime again, when the kernel frees its buffer.
-    socket: AsyncFd<Arc<UdpSocket>>,
-    sender: Sender,
-    receiver: Receiver,
+    backing: Backing,
     arena: Arena,
     /// True if datagrams must not be fragmented: those too long for the path are dropped and reported.
     is_unfragmented: bool,
     pub(crate) counters: Counters,
     /// Number of repeated attempts to send.
     pub(crate) retries: u64,
+}
+
+#[derive(Debug)]
+enum Backing {
+    Kernel {
+        /// Only watched for input: otherwise each datagram sent would wake the runtime again, when the kernel frees its buffer.
+        socket: AsyncFd<Arc<UdpSocket>>,
+        sender: Sender,
+        receiver: Receiver,
+    },
+    Simulated(Box<dyn Endpoint>),
 }
 
 /// The sending side of a [`Port`], for any thread. The socket stays open as long as this exists.
@@ -79,6 +89,12 @@ impl Sender {
         };
         self.offload.try_send((&self.socket).into(), &transmit)
     }
+
+    /// Waits for space in the kernel's send buffer.
+    async fn writable(&self) -> io::Result<()> {
+        let socket = watch(self.socket.try_clone()?, Interest::WRITABLE)?;
+        socket.writable().await.map(|_| ())
+    }
 }
 
 /// Creates a socket without binding it.
@@ -99,6 +115,18 @@ pub(crate) fn socket(address: IpAddr) -> io::Result<Socket> {
 }
 
 impl Port {
+    /// Binds a socket for datagrams of any length.
+    pub(crate) fn open(address: SocketAddr) -> io::Result<Self> {
+        Self::simulated(address, false)
+            .unwrap_or_else(|| Self::bind(socket(address.ip())?, address))
+    }
+
+    /// Binds a socket of the simulated machine; `None` on a real one.
+    fn simulated(address: SocketAddr, is_unfragmented: bool) -> Option<io::Result<Self>> {
+        let endpoint = host::simulated()?.bind(address, !is_unfragmented);
+        Some(endpoint.map(|it| Self::over(Backing::Simulated(it), is_unfragmented)))
+    }
+
     pub(crate) fn bind(socket: Socket, address: SocketAddr) -> io::Result<Self> {
         let offload = offload(&socket, address)?;
         Self::new(socket, address, offload, false)
@@ -106,6 +134,9 @@ impl Port {
 
     /// Binds a socket for datagrams that the network must not fragment, with large kernel buffers if this process may have them.
     pub(crate) fn bind_unfragmented(address: SocketAddr) -> io::Result<Self> {
+        if let Some(port) = Self::simulated(address, true) {
+            return port;
+        }
         let socket = socket(address.ip())?;
         #[cfg(target_os = "linux")]
         {
@@ -128,19 +159,35 @@ impl Port {
         socket.bind(&address.into()).map_err(named)?;
         refusals::enable(&socket, address.ip())?;
         let (socket, offload) = (Arc::new(socket.into()), Arc::new(offload));
-        Ok(Self {
+        let backing = Backing::Kernel {
             socket: watch(Arc::clone(&socket), INPUT)?,
             sender: Sender { socket, offload },
             receiver: Receiver::new(),
+        };
+        Ok(Self::over(backing, is_unfragmented))
+    }
+
+    fn over(backing: Backing, is_unfragmented: bool) -> Self {
+        Self {
+            backing,
             arena: Arena::default(),
             is_unfragmented,
             counters: Counters::default(),
             retries: 0,
-        })
+        }
     }
 
-    pub(crate) fn sender(&self) -> &Sender {
-        &self.sender
+    /// Returns the sending side for other threads; `None` in a simulation.
+    pub(crate) fn sender(&self) -> Option<&Sender> {
+        match &self.backing {
+            Backing::Kernel { sender, .. } => Some(sender),
+            Backing::Simulated(_) => None,
+        }
+    }
+
+    /// Returns how many datagrams one call can send.
+    pub(crate) fn segments_max(&self) -> usize {
+        self.sender().map_or(1, Sender::segments_max)
     }
 
     /// Sends as much of a run as possible, and counts the rest as unsent.
@@ -184,11 +231,18 @@ impl Port {
         contents: &[u8],
         segment: usize,
     ) -> io::Result<()> {
+        let sender = match &self.backing {
+            Backing::Kernel { sender, .. } => sender,
+            Backing::Simulated(endpoint) => {
+                endpoint.send(to, contents);
+                return Ok(());
+            }
+        };
         let mut reports = 0;
         loop {
-            match self.sender.send(to, contents, segment) {
+            match sender.send(to, contents, segment) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    time::timeout(SEND_TIME_LIMIT, self.writable()).await??;
+                    time::timeout(SEND_TIME_LIMIT, sender.writable()).await??;
                 }
                 Err(error) if refusals::is_report(&error) && reports < REPORTS_MAX => reports += 1,
                 done => return done,
@@ -197,15 +251,12 @@ impl Port {
         }
     }
 
-    /// Waits for space in the kernel's send buffer.
-    async fn writable(&self) -> io::Result<()> {
-        let socket = watch(self.socket.get_ref().try_clone()?, Interest::WRITABLE)?;
-        socket.writable().await.map(|_| ())
-    }
-
     /// Waits for a datagram or a refusal.
     pub(crate) async fn ready(&self) -> io::Result<()> {
-        self.socket.ready(INPUT).await.map(|_| ())
+        match &self.backing {
+            Backing::Kernel { socket, .. } => socket.ready(INPUT).await.map(|_| ()),
+            Backing::Simulated(endpoint) => poll_fn(|cx| endpoint.poll_ready(cx).map(Ok)).await,
+        }
     }
 
     /// Returns the next address that refused a datagram of this socket.
@@ -219,8 +270,11 @@ impl Port {
 
     /// Returns the next report about a datagram of this socket.
     pub(crate) fn report(&self) -> Option<Report> {
-        // An error is reported again by the next receive.
-        self.socket.try_io(Interest::ERROR, refusals::next).ok()
+        match &self.backing {
+            // An error is reported again by the next receive.
+            Backing::Kernel { socket, .. } => socket.try_io(Interest::ERROR, refusals::next).ok(),
+            Backing::Simulated(endpoint) => endpoint.report(),
+        }
     }
 
     /// Passes copies of pending datagrams to `take`, as [`Port::receive_in_place`] does.
@@ -240,13 +294,24 @@ impl Port {
         &mut self,
         mut take: impl FnMut(&mut [u8], SocketAddr) -> bool,
     ) -> io::Result<bool> {
-        let Self {
-            socket,
-            sender: Sender { offload, .. },
-            receiver,
-            counters,
-            ..
-        } = self;
+        let counters = &mut self.counters;
+        let (socket, offload, receiver) = match &mut self.backing {
+            Backing::Kernel {
+                socket,
+                sender,
+                receiver,
+            } => (socket, &sender.offload, receiver),
+            Backing::Simulated(endpoint) => {
+                let mut count = 0;
+                for (from, mut datagram) in
+                    std::iter::from_fn(|| endpoint.receive()).take(BATCH_MAX)
+                {
+                    counters.rejected += u64::from(!take(&mut datagram, from));
+                    count += 1;
+                }
+                return Ok(count < BATCH_MAX);
+            }
+        };
         let receive = |socket: &Arc<UdpSocket>| {
             let drained =
                 receiver.receive(offload, socket.into(), |datagram, from| match datagram {

@@ -2,25 +2,13 @@
 //! destination, even on unconnected sockets. Only Linux has one; other systems report nothing.
 
 #[cfg(not(target_os = "linux"))]
-use std::io;
-use std::net::IpAddr;
+use std::{io, net::IpAddr};
+
+#[cfg(not(target_os = "linux"))]
+use crate::host::Report;
 
 #[cfg(target_os = "linux")]
 pub(crate) use queue::{enable, is_report, is_too_long, next};
-
-/// Number of bytes that are read of the datagram that a report quotes.
-const QUOTED_LEN: usize = 16;
-
-/// An error report about a datagram.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Report {
-    /// The port at this address is closed. The datagram began with these bytes; zeros stand for those that the report lacks.
-    Refused(IpAddr, [u8; QUOTED_LEN]),
-    /// This host did not send it, because it exceeds the MTU in bytes of the interface to this address.
-    TooLong(IpAddr, u32),
-    /// Anything else that the network says. Anybody can forge it, and silence tells the same.
-    Other,
-}
 
 #[cfg(target_os = "linux")]
 mod queue {
@@ -33,7 +21,7 @@ mod queue {
         ControlMessageOwned, MsgFlags, SockaddrStorage, recvmsg, setsockopt, sockopt,
     };
 
-    use super::{QUOTED_LEN, Report};
+    use crate::host::{QUOTED_LEN, Report};
 
     /// Enables the error queue for ICMP errors. From now on the kernel also reports each of them once as the error of an
     /// unrelated call: see [`is_report`].

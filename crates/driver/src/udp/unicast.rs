@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::Udp;
 use super::coalesce::Coalescer;
-use super::port::{Port, socket};
+use super::port::Port;
 use super::send_thread::{Burst, SendThread, Unsent};
 use crate::{BATCH_MAX, Batch, Counters};
 
@@ -35,7 +35,7 @@ impl Unicast {
     pub(super) fn bind(udp: &Udp) -> io::Result<Self> {
         let own = udp.own()?;
         Ok(Self {
-            port: Port::bind(socket(own.ip())?, own)?,
+            port: Port::open(own)?,
             coalescer: Coalescer::default(),
             nodes: Vec::new(),
             cost: Duration::ZERO,
@@ -55,10 +55,7 @@ impl Unicast {
         let shared = start.and_then(|_| self.share(datagrams));
         let mut result = Ok(());
         let mut rest = datagrams;
-        while let Some(run) = self
-            .coalescer
-            .next_run(&mut rest, self.port.sender().segments_max())
-        {
+        while let Some(run) = self.coalescer.next_run(&mut rest, self.port.segments_max()) {
             for address in run.addresses(&self.nodes) {
                 result = result.and(self.port.send(address, &run).await);
             }
@@ -84,6 +81,7 @@ impl Unicast {
         if self.cost * self.packets(datagrams) < SHARED_MIN || self.nodes.len() < 2 {
             return None;
         }
+        let sender = self.port.sender()?.clone();
         let thread = SendThread::get()?;
         if let Some((next, _)) = datagrams.iter().find(|(to, _)| *to != Target::All) {
             self.nodes
@@ -91,7 +89,7 @@ impl Unicast {
         }
         let half = self.nodes.len().div_ceil(2);
         let unsent = thread.send(Burst {
-            sender: self.port.sender().clone(),
+            sender,
             datagrams: datagrams.to_vec(),
             nodes: self.nodes[half..].to_vec(),
         })?;

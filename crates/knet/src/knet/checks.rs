@@ -22,14 +22,16 @@ impl Knet {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
-        if host.detour.is_none() {
-            return Ok(());
-        }
-        if host.all_up_links(|link| link.is_silent_for(now, BROKEN_SILENCE)) {
-            // The relay may be paused, so don't wait for an answer.
+        let is_repeated = before.is_some_and(|before| now - before <= REPEAT_MAX);
+        // The answer waits behind a long message, of which the ring sees nothing until it is whole.
+        let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
+        // The relay may be paused, so don't wait for its answer.
+        let is_relayed = host.detour.is_some()
+            && host.all_up_links(|link| link.is_silent_for(now, BROKEN_SILENCE));
+        if is_sending || is_relayed {
             self.outbox.outputs.push_back(Output::Relayed(node));
         }
-        if before.is_some_and(|before| now - before <= REPEAT_MAX) {
+        if is_repeated {
             self.ask_through_relay(now, index);
         }
         Ok(())

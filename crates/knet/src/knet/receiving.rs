@@ -193,7 +193,7 @@ impl Knet {
         }
         match received {
             Received::Message(message) => self.deliver(index, message)?,
-            Received::Fragment => {}
+            Received::Fragment => self.hosts[index].is_sending = true,
             Received::Copy => stats.duplicates += 1,
         }
         Ok(())

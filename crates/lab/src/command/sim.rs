@@ -27,9 +27,10 @@ Exit statuses:
 
 Examples:
   ringwright sim list
-  ringwright sim run s09 --as corosync-2.4.3 --seed 3
-  ringwright sim run s03 --without two_node --html cut.html
-  ringwright sim sweep s09 --as corosync-2.4.3 --seeds 0..10000"
+  ringwright sim run master1
+  ringwright sim run gap-alone --as corosync-2.4.3 --seed 3
+  ringwright sim run cut --without two_node --html cut.html
+  ringwright sim sweep gap-alone --as corosync-2.4.3 --seeds 0..10000"
 )]
 pub(crate) struct Sim {
     #[command(subcommand)]
@@ -38,7 +39,7 @@ pub(crate) struct Sim {
 
 #[derive(Debug, Subcommand)]
 enum Action {
-    /// List the scenarios with their implementations and engines
+    /// List the scenarios with their implementations
     List {
         /// Print one JSON object per line
         #[arg(long)]
@@ -58,9 +59,9 @@ enum Action {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  ringwright sim run s09 --as corosync-2.4.3 --seed 3
-  ringwright sim run s03 --without two_node --as corosync-3.1.7 --html cut.html
-  ringwright sim run s03 --conf /etc/corosync/corosync.conf
+  ringwright sim run gap-alone --as corosync-2.4.3 --seed 3
+  ringwright sim run cut --without two_node --as corosync-3.1.7 --html cut.html
+  ringwright sim run cut --conf /etc/corosync/corosync.conf
   ringwright sim run --conf corosync.conf --script '0s start 1; 0s start 2; 10s cut 1 > 2; 30s heal'
   ringwright sim run random --seed 0x5eed -v")]
 struct Run {
@@ -96,11 +97,11 @@ struct Run {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  ringwright sim sweep s09 --as corosync-2.4.3 --seeds 0..10000
+  ringwright sim sweep gap-alone --as corosync-2.4.3 --seeds 0..10000
   ringwright sim sweep random --seeds 0..100000
-  ringwright sim sweep s12 --seeds 0..1000 --at 25 --html twin.html
-  sbatch --array=1-16 --wrap 'ringwright sim sweep s09 --seeds 0..1000000 --shard auto/16 --out s09.$SLURM_ARRAY_TASK_ID.json'
-  ringwright sim merge s09.*.json")]
+  ringwright sim sweep twin --seeds 0..1000 --at 25 --html twin.html
+  sbatch --array=1-16 --wrap 'ringwright sim sweep gap-alone --seeds 0..1000000 --shard auto/16 --out gap-alone.$SLURM_ARRAY_TASK_ID.json'
+  ringwright sim merge gap-alone.*.json")]
 struct Sweep {
     #[command(flatten)]
     cluster: Cluster,
@@ -127,7 +128,7 @@ struct Sweep {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
-  ringwright sim merge s09.*.json --html s09.html")]
+  ringwright sim merge gap-alone.*.json --html gap-alone.html")]
 struct Merge {
     /// Files written by the parts' --out
     #[arg(required = true, value_name = "FILE")]
@@ -152,7 +153,7 @@ struct OutputArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("subject").args(["name", "script"]).required(true))]
 struct Cluster {
-    /// Scenario, or the beginning of its name, such as s09; `random` generates faults for ringwright's own node
+    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `harsh` generate faults for ringwright's own node
     name: Option<String>,
     /// Script instead of a scenario: a file, `-`, or the script itself; see `ringwright sim verbs`
     #[arg(long, value_name = "FILE|TEXT")]
@@ -165,19 +166,20 @@ struct Cluster {
     #[arg(long = "file", value_name = "NAME=FILE")]
     files: Vec<String>,
     /// Implementation to run: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7 or ringwright [default: the newest of the
-    /// scenario's, of corosync with --conf]
+    /// scenario's, of corosync with --conf; corosync-2.4.3 for master1]
     #[arg(long = "as", value_name = "PROGRAM")]
     implementation: Option<Implementation>,
-    /// Simulation engine: step (an event queue) or turmoil (the production loop on simulated hosts)
-    #[arg(long, default_value = "step")]
-    engine: Engine,
+    /// Simulation engine: step (an event queue) or turmoil (the production loop on simulated hosts) [default: step; turmoil for
+    /// master1]
+    #[arg(long)]
+    engine: Option<Engine>,
     /// Remove the lines of a key, such as `two_node`, from corosync.conf
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
     without: Vec<String>,
     /// End of a script's run, s [default: 30 s after its last verb]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     until: Option<Duration>,
-    /// Number of nodes for `random` [default: derived from the seed]
+    /// Number of nodes for `random` and `harsh` [default: derived from the seed]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=384))]
     nodes: Option<u32>,
 }
@@ -233,7 +235,7 @@ impl From<Cluster> for SubjectArgs {
             confs: cluster.confs,
             files: cluster.files,
             implementation: cluster.implementation,
-            engine: Some(cluster.engine),
+            engine: cluster.engine,
             without: cluster.without,
             until: cluster.until,
             nodes: cluster.nodes,

@@ -104,7 +104,7 @@ pub(super) fn rank(
     let (question, nodes) = question(args, files, implementation, evidence)?;
     let mut errors = short::of_files(files, &findings(cluster, implementation));
     errors.extend(warnings(&question, files, cluster));
-    let certain = errors.first().filter(|_| short::is_about_quorum(&question));
+    let certain = short::foremost(&question, &errors);
     if let Some(first) = certain {
         let mut out = anstream::stdout().lock();
         first.write(&mut out, false)?;

@@ -179,7 +179,9 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_command::File])
         .into_iter()
         .map(ask)
         .collect::<Result<_, _>>()?;
-    show(args, &answers, &facts, &explained, evidence.as_ref())?;
+    // Without logs, the terminal gives the answer of the simulations, and so does the page.
+    let observed = if is_shown { &answers[..] } else { &[] };
+    show(args, observed, &facts, &explained, evidence.as_ref())?;
     Ok(status(
         explained
             .iter()

@@ -157,7 +157,7 @@ fn faults(page: &mut Page, explained: &Explanation) {
             let counts = &ranked.account.counts;
             let yes = |is: bool| if is { "yes" } else { "-" }.to_owned();
             vec![
-                format!("{} {}", ranked.fault.cause.letter(), ranked.fault.name),
+                describe(explained, ranked.fault),
                 share(counts.lasting, counts.runs),
                 share(counts.passing, counts.runs),
                 yes(ranked.varies),
@@ -191,7 +191,7 @@ fn faults(page: &mut Page, explained: &Explanation) {
     }
     let is_knet = explained.question.is_knet;
     for (place, cause) in causes(&answer.ranked).into_iter().enumerate() {
-        page.heading(&format!("{}. {cause}", place + 1));
+        page.heading(&format!("{}. {}", place + 1, cause.title()));
         page.text(cause.mechanism(is_knet));
         for ranked in answer
             .ranked

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use ringwright_config::Severity;
-use ringwright_config::lint::{Finding, Rule};
+use ringwright_config::lint::{self, Finding, Rule};
 use ringwright_sims::explain::{Account, Cause, Fault, File, Question, Symptom};
 
 use super::nodes::Nodes;
@@ -155,26 +155,37 @@ pub(super) fn of_evidence(evidence: &Evidence) -> Vec<Answer> {
 }
 
 /// Returns true if the question is which sides act, not why a node is alone.
-pub(super) fn is_about_quorum(question: &Question) -> bool {
+fn is_about_quorum(question: &Question) -> bool {
     matches!(
         question.symptom,
         None | Some(Symptom::SplitBrain | Symptom::NoQuorum)
     )
 }
 
-/// Orders the answers. An error in a file decides which sides act, but doesn't single out a node.
+/// Returns the error in the files that answers the question whatever the simulations show. `two_node` decides which sides of a split
+/// act, but splits nothing.
+pub(super) fn foremost<'a>(question: &Question, errors: &'a [Answer]) -> Option<&'a Answer> {
+    let two_node = lint::rule("two-node").map(|rule| sentence(rule.summary));
+    let needs_split =
+        |it: &Answer| question.symptom.is_none() && Some(&it.cause) == two_node.as_ref();
+    errors
+        .first()
+        .filter(|it| is_about_quorum(question) && !needs_split(it))
+}
+
+/// Orders the answers. An error in a file doesn't single out a node; without a symptom, it is second at the least.
 pub(super) fn ordered(
     question: &Question,
     mut causes: Vec<Answer>,
-    mut errors: Vec<Answer>,
+    errors: Vec<Answer>,
 ) -> Vec<Answer> {
-    if is_about_quorum(question) {
-        errors.append(&mut causes);
-        errors
-    } else {
-        causes.append(&mut errors);
-        causes
-    }
+    let place = match foremost(question, &errors) {
+        Some(_) => 0,
+        None if question.symptom.is_none() => causes.len().min(1),
+        None => causes.len(),
+    };
+    causes.splice(place..place, errors);
+    causes
 }
 
 /// Returns the errors that keep nodes apart because their files differ. Logs show only the result.

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use ringwright_sims::Timeline;
-use ringwright_sims::timeline::Micros;
+use ringwright_sims::timeline::{Fault, Micros};
 
 use super::canvas::{Canvas, Scale, length};
 use crate::escape;
@@ -17,44 +17,20 @@ const BASE: f64 = 12.0;
 /// Space between a flag's edges and its text, in px.
 const PADDING: f64 = 5.0;
 /// Longer texts are truncated with an ellipsis.
-const CHARACTERS_MAX: usize = 34;
+const CHARACTERS_MAX: usize = 56;
 
-/// Combines flags with the same time, and leaves out the actions of processes.
+/// Returns a flag for each moment with faults, which names the first of them.
 fn flags(timeline: &Timeline) -> Vec<(Micros, String)> {
-    let mut flags: Vec<(Micros, Vec<String>)> = Vec::new();
-    let done = timeline.faults.iter();
-    for fault in done.filter(|fault| !story::is_process_action(&fault.verb)) {
-        match flags.last_mut() {
-            Some((at, verbs)) if *at == fault.at => add(verbs, &fault.verb),
-            _ => flags.push((fault.at, vec![fault.verb.clone()])),
-        }
-    }
-    flags
-        .into_iter()
-        .map(|(at, verbs)| (at, short(&verbs.join("; "))))
-        .collect()
-}
-
-/// Merges verbs: `start 1` and `start 2` become `start 1,2`; `cut 1 > 2` and `cut 2 > 1` become `cut 1 <> 2`.
-fn add(verbs: &mut Vec<String>, verb: &str) {
-    let joined = verbs.last().and_then(|last| {
-        let (name, rest) = verb.split_once(' ')?;
-        let before = last.strip_prefix(name)?.strip_prefix(' ')?;
-        if let (Some((from, to)), Some((other, back))) =
-            (before.split_once(" > "), rest.split_once(" > "))
-        {
-            // `link` has the state of the path after its nodes.
-            let (to, state) = to.split_at(to.find(' ').unwrap_or(to.len()));
-            let is_way_back = to == other && back.strip_suffix(state) == Some(from);
-            return is_way_back.then(|| format!("{name} {from} <> {to}{state}"));
-        }
-        let are_nodes = |text: &str| text.chars().all(|c| c.is_ascii_digit() || c == ',');
-        (are_nodes(before) && are_nodes(rest)).then(|| format!("{last},{rest}"))
-    });
-    match (joined, verbs.last_mut()) {
-        (Some(joined), Some(last)) => *last = joined,
-        _ => verbs.push(verb.to_owned()),
-    }
+    let faults = story::faults(timeline);
+    let moments = faults.chunk_by(|one, next| one.at == next.at);
+    let flag = |faults: &[Fault]| match faults.len() - 1 {
+        0 => (faults[0].at, short(&faults[0].verb)),
+        more => (
+            faults[0].at,
+            format!("{}; {more} more", short(&faults[0].verb)),
+        ),
+    };
+    moments.map(flag).collect()
 }
 
 fn short(text: &str) -> String {
@@ -117,29 +93,6 @@ fn row(number: usize) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn simultaneous_verbs_are_merged() {
-        let joined = |verbs: &[&str]| {
-            let mut all = Vec::new();
-            for verb in verbs {
-                add(&mut all, verb);
-            }
-            all.join("; ")
-        };
-        assert_eq!(joined(&["start 1", "start 2", "start 3"]), "start 1,2,3");
-        assert_eq!(joined(&["cut 1 > 2,3", "cut 2,3 > 1"]), "cut 1 <> 2,3");
-        assert_eq!(joined(&["cut 1 > 2", "cut 1 > 3"]), "cut 1 > 2; cut 1 > 3");
-        assert_eq!(
-            joined(&["down 1", "flush 1", "heal"]),
-            "down 1; flush 1; heal"
-        );
-        assert_eq!(
-            joined(&["link 1 > 2 cut", "link 2 > 1 cut"]),
-            "link 1 <> 2 cut"
-        );
-        assert_eq!(joined(&["key 1 2", "key 2 2"]), "key 1 2; key 2 2");
-    }
 
     #[test]
     fn flags_without_room_are_hidden() {

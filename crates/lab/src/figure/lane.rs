@@ -93,18 +93,9 @@ fn views(canvas: &mut Canvas, nodes: usize, lane: &Lane, y: f64) {
         let count = format!("{} of {nodes}", members.len());
         let members = story::set(&members);
         let verdict = if quorate { "quorate" } else { "not quorate" };
-        let letter = if quorate { "Q" } else { "-" };
         let long = format!("{members} {verdict}, ring {ring}");
         let middle = format!("{members} {verdict}");
-        let short = format!("{members}{letter}");
-        let texts = [
-            &long,
-            &middle,
-            &short,
-            &story::ranges(&short),
-            &format!("{count} {letter}"),
-            &count,
-        ];
+        let texts = [&long, &middle, &members, &story::ranges(&members), &count];
         canvas.label("on-bar", stretch, y + BASE, &texts.map(String::as_str));
     }
     for ring in &lane.rings {

@@ -31,14 +31,16 @@ pub(super) fn draw(canvas: &mut Canvas, timeline: &Timeline, y: f64) -> f64 {
         };
         canvas.bar(class, stretch, y, BAR);
         let count = verdict.quorate.len();
-        let long = match count {
-            0 => format!("{} none is quorate", verdict.groups),
-            1 => verdict.groups.clone(),
-            _ => format!("{} — {count} quorate at once", verdict.groups),
+        let sets = verdict.groups.iter().map(|(members, _)| members.as_str());
+        let sets = sets.collect::<Vec<_>>().join(" ");
+        let long = match &verdict.quorate[..] {
+            [] => format!("{sets}: none is quorate"),
+            [_] if verdict.groups.len() == 1 => format!("{sets} quorate"),
+            [one] => format!("{sets}: {one} is quorate"),
+            _ => format!("{sets}: {count} are quorate at once"),
         };
         let class = if count > 1 { "on-alarm" } else { "on-bar" };
-        let short = story::ranges(&verdict.groups);
-        let texts = [&long, &verdict.groups, &short];
+        let texts = [&long, &sets, &story::ranges(&sets)];
         canvas.label(class, stretch, y + BASE, &texts.map(String::as_str));
     }
     y += BAR + GAP;

@@ -123,7 +123,10 @@ impl Page {
             self.body,
             "<div class=\"stage\">{}</div>\n<script type=\"application/json\">{}</script>",
             figure::inline(&title, timeline),
-            escape::json(timeline)
+            escape::json(&Timeline {
+                faults: story::faults(timeline),
+                ..timeline.clone()
+            })
         );
         if number == 1 {
             self.body.push_str(&legend());
@@ -225,8 +228,8 @@ fn percent(count: u64, all: u64) -> f64 {
     count as f64 * 100.0 / all.max(1) as f64
 }
 
-/// Wraps each word in its own element, which is moved to the next line as a whole: browsers would break `1:{1,2}Q` after the
-/// colon.
+/// Wraps each word in its own element, which is moved to the next line as a whole: browsers would break a name at its
+/// hyphen.
 fn words(text: &str) -> String {
     let words = text.split(' ');
     let words = words.map(|word| format!("<span>{}</span>", escape::text(word)));
@@ -340,7 +343,7 @@ fn legend() -> String {
         );
     }
     html.push_str("<li><svg class=\"figure\" width=\"24\" height=\"14\" aria-hidden=\"true\"><line class=\"ring\" x1=\"12\" x2=\"12\" y1=\"0\" y2=\"14\"/></svg>a ring is installed</li>\n");
-    html.push_str("<li>{2,3}Q: nodes 2 and 3 form a ring with quorum</li>\n<li>{1}-: node 1 is alone, without quorum</li>\n");
+    html.push_str("<li>{2,3}: a ring of nodes 2 and 3</li>\n");
     html.push_str("</ul></details>\n");
     html
 }

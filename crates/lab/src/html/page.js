@@ -256,7 +256,7 @@
       const parts = [html("div", "at", seconds(at))];
       const near = (this.view[1] - this.view[0]) / this.width * 4;
       for (const fault of story.data.faults) {
-        if (Math.abs(fault.at - at) <= near && !/^(send|join|quit) /.test(fault.verb)) parts.push(html("div", "done", "⚑ " + seconds(fault.at) + " " + fault.verb));
+        if (Math.abs(fault.at - at) <= near) parts.push(html("div", "done", "⚑ " + seconds(fault.at) + " " + fault.verb));
       }
       const holders = story.holders(at);
       if (holders.length > 1) {

@@ -130,7 +130,7 @@ fn link_hint(hint: LinkHint) -> EntryBody {
                 .with("node", node.0)
         }
         LinkHint::Relayed(node) => {
-            let text = format!("node {node} is reached through another member");
+            let text = format!("node {node} is reached through another member, or is sending");
             EntryBody::new("relayed", text)
                 .at(Detail::Inputs)
                 .with("node", node.0)

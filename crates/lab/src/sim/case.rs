@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use ringwright_command::Failure;
 use ringwright_node::{Instant, NodeId};
+use ringwright_sims::scenario::master1::{MASTER1, remedies};
 use ringwright_sims::scenario::{Case, Engine, Options, REPORT, Run, Scenario};
+use ringwright_sims::schedule::Plan;
 use ringwright_sims::script::{Script, Verb, text};
-use ringwright_sims::{
-    Settings, Setup, Step, Timeline, Turmoil, Unsupported, World, run, schedule,
-};
+use ringwright_sims::{Implementation, Settings, Setup, Step, Timeline, Turmoil, World, run};
 
 use super::UNUSABLE;
 use super::name::{self, Named};
@@ -26,11 +26,11 @@ const VERBS: &str = "`ringwright sim verbs` shows all verbs with an example of e
 const TWO_NODE: &str = "two_node";
 
 impl Subject {
-    /// Returns the seed's case; `None` for [`RANDOM`], which has a plan instead.
+    /// Returns the seed's case; `None` for a drawn schedule, which has a plan instead.
     pub(crate) fn case(&self, seed: u64) -> Result<Option<Case>, Failure> {
         match name::find(&self.name) {
             _ if self.name == SCRIPT => self.script_case(seed).map(Some),
-            Ok(Named::Random) => Ok(None),
+            Ok(Named::Drawn(_)) => Ok(None),
             Ok(Named::Scenario(scenario)) => self.scenario_case(scenario, seed).map(Some),
             Err(unknown) => Err(unknown),
         }
@@ -38,17 +38,35 @@ impl Subject {
 
     /// Runs a seed.
     pub(crate) fn run(&self, seed: u64) -> Result<Run, Failure> {
-        let refused = |why| {
-            Failure::new(format!(
-                "{} on {}: cannot express {why}",
-                self.name, self.engine
-            ))
+        let Some(schedule) = self.schedule() else {
+            return self.run_case(&self.case(seed)?.expect("all but schedules have a case"));
         };
-        match (self.case(seed)?, self.engine) {
-            (Some(case), engine) => case.run_on(engine).map_err(refused),
-            (None, Engine::Step) => random::<Step>(seed, self.nodes).map_err(refused),
-            (None, Engine::Turmoil) => random::<Turmoil>(seed, self.nodes).map_err(refused),
-        }
+        let plan = schedule.draw(seed, self.nodes);
+        Ok(match self.engine {
+            Engine::Step => run_plan::<Step>(&plan),
+            Engine::Turmoil => run_plan::<Turmoil>(&plan),
+        })
+    }
+
+    fn run_case(&self, case: &Case) -> Result<Run, Failure> {
+        let Self { name, engine, .. } = self;
+        let refused = |why| Failure::new(format!("{name} on {engine}: cannot express {why}"));
+        case.run_on(*engine).map_err(refused)
+    }
+
+    /// Runs a seed of `master1` with each remedy, if it has the report's file and corosync.
+    pub(super) fn remedied(&self, seed: u64) -> Result<Vec<(&'static str, Run)>, Failure> {
+        let is_as_reported = self.name == MASTER1.name
+            && self.implementation != Implementation::Ringwright
+            && self.conf.is_none()
+            && self.confs.is_empty()
+            && self.without.is_empty();
+        let options = Options::new(self.implementation);
+        let remedies = is_as_reported.then(|| remedies(seed, &options));
+        let remedies = remedies.into_iter().flatten();
+        remedies
+            .map(|(remedy, case)| Ok((remedy, self.run_case(&case)?)))
+            .collect()
     }
 
     /// Describes when a sweep over these seeds counts the results; the time of a repair may depend on the seed.
@@ -189,22 +207,20 @@ impl Subject {
     }
 }
 
-/// Runs a random plan until its cluster has settled.
-fn random<W: World>(seed: u64, nodes: Option<u32>) -> Result<Run, Unsupported> {
-    let plan = schedule::draw(seed, nodes);
-    W::supports(&plan.settings, &plan.script)?;
+/// Runs a plan until its cluster has settled.
+fn run_plan<W: World>(plan: &Plan) -> Run {
     let mut world = W::new(&plan.settings);
-    let violation = run::run(&mut world, &plan).err();
+    let violation = run::run(&mut world, plan).err();
     let (history, losses) = (world.history(), world.losses());
     let timeline = Timeline::new(history, &losses, &plan.settings, world.now());
-    Ok(Run {
+    Run {
         outcome: timeline.outcome(),
         seen: timeline.outcome(),
         unmet: Vec::new(),
         violation,
         digest: history.digest,
         timeline,
-    })
+    }
 }
 
 /// Returns the nodes and the file mentioned by a verb.

@@ -1,50 +1,94 @@
-//! Finds scenarios by name or prefix.
+//! Finds scenarios and kinds of schedules by name or prefix.
 
 use ringwright_command::{Failure, near};
+use ringwright_sims::Implementation;
 use ringwright_sims::scenario::{self, Scenario};
+use ringwright_sims::schedule::Schedule;
 
-/// The random schedules for ringwright's own node, which are not a scenario.
-pub(crate) const RANDOM: &str = "random";
+/// The numbers that scenarios had before their names, which scripts may still use.
+const NUMBERS: [(&str, &str); 17] = [
+    ("s01", "together"),
+    ("s02", "staggered"),
+    ("s03", "cut"),
+    ("s04", "cut-at-start"),
+    ("s05", "deaf"),
+    ("s06", "mute"),
+    ("s07", "one-path"),
+    ("s08", "one-pair"),
+    ("s09", "gap-alone"),
+    ("s10", "gap-member"),
+    ("s11", "gap-long"),
+    ("s12", "twin"),
+    ("s12b", "twin-later"),
+    ("s13", "late-address"),
+    ("s14", "other-key"),
+    ("s15", "lists-itself"),
+    ("s16", "pause"),
+];
 
-/// The result of a search by name.
+/// What a name can stand for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Named {
-    /// A scenario.
     Scenario(&'static Scenario),
-    /// [`RANDOM`].
-    Random,
+    /// Schedules that are drawn from the seed, for ringwright's own node.
+    Drawn(Schedule),
 }
 
-/// Finds a scenario by name, by its part before a hyphen (`s09`), or by an unambiguous prefix.
-pub(crate) fn find(name: &str) -> Result<Named, Failure> {
-    if name == RANDOM {
-        return Ok(Named::Random);
+impl Named {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        let scenarios = scenario::all().into_iter().map(Self::Scenario);
+        scenarios.chain(Schedule::ALL.map(Self::Drawn))
     }
-    if let Some(found) = scenario::find(name) {
-        return Ok(Named::Scenario(found));
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Scenario(scenario) => scenario.name,
+            Self::Drawn(schedule) => schedule.name(),
+        }
     }
-    let begin: Vec<_> = scenario::all()
-        .into_iter()
-        .filter(|scenario| !name.is_empty() && scenario.name.starts_with(name))
-        .collect();
-    match begin.as_slice() {
-        [one] => Ok(Named::Scenario(one)),
-        [] if RANDOM.starts_with(name) && !name.is_empty() => Ok(Named::Random),
-        [] => Err(unknown(name)),
-        many => {
-            let names: Vec<&str> = many.iter().map(|scenario| scenario.name).collect();
-            let names = names.join(", ");
-            Err(Failure::new(format!("`{name}` may be any of {names}")))
+
+    pub(crate) fn sentence(self) -> &'static str {
+        match self {
+            Self::Scenario(scenario) => scenario.sentence,
+            Self::Drawn(Schedule::Random) => {
+                "random faults and messages, then a quiet period, in which all must form one ring"
+            }
+            Self::Drawn(Schedule::Harsh) => {
+                "random faults in a slow world, in which a healthy majority must go on serving"
+            }
+        }
+    }
+
+    pub(crate) fn implementations(self) -> &'static [Implementation] {
+        match self {
+            Self::Scenario(scenario) => scenario.implementations,
+            Self::Drawn(_) => &[Implementation::Ringwright],
         }
     }
 }
 
-fn unknown(name: &str) -> Failure {
-    let names = scenario::all().into_iter().map(|scenario| scenario.name);
-    let near = near::suggest(name, names.chain([RANDOM]));
-    Failure::new(format!(
-        "no scenario `{name}`{near}; `ringwright sim list` shows all"
-    ))
+/// Finds what has this name, or is the only one to begin with it.
+pub(crate) fn find(name: &str) -> Result<Named, Failure> {
+    let renamed = NUMBERS.into_iter().find(|(number, _)| *number == name);
+    let name = renamed.map_or(name, |(_, name)| name);
+    if let Some(found) = Named::all().find(|it| it.name() == name) {
+        return Ok(found);
+    }
+    let begin = Named::all().filter(|it| !name.is_empty() && it.name().starts_with(name));
+    match begin.collect::<Vec<_>>().as_slice() {
+        [one] => Ok(*one),
+        [] => {
+            let near = near::suggest(name, Named::all().map(Named::name));
+            Err(Failure::new(format!(
+                "no scenario `{name}`{near}; `ringwright sim list` shows all"
+            )))
+        }
+        many => {
+            let names: Vec<&str> = many.iter().map(|it| it.name()).collect();
+            let names = names.join(", ");
+            Err(Failure::new(format!("`{name}` may be any of {names}")))
+        }
+    }
 }
 
 #[cfg(test)]
@@ -52,43 +96,21 @@ mod tests {
     use super::*;
 
     fn found(name: &str) -> String {
-        match find(name) {
-            Ok(Named::Random) => RANDOM.into(),
-            Ok(Named::Scenario(scenario)) => scenario.name.into(),
-            Err(failure) => format!("{failure:?}"),
-        }
+        find(name).map_or_else(|failure| format!("{failure:?}"), |it| it.name().into())
     }
 
     #[test]
-    fn unique_prefix_finds_scenario() {
-        assert_eq!(found("s09-gap-alone"), "s09-gap-alone");
-        assert_eq!(found("s09"), "s09-gap-alone");
-        assert_eq!(
-            found("s12"),
-            "s12-twin",
-            "up to the hyphen before the longer one"
-        );
-        assert_eq!(found("s12b"), "s12b-twin-later");
+    fn a_name_wins_over_longer_ones_and_a_unique_prefix_will_do() {
+        assert_eq!(found("twin"), "twin");
+        assert_eq!(found("twin-"), "twin-later");
         assert_eq!(found("ran"), "random");
-        assert!(
-            found("s1").contains("may be any of s10-gap-member, s11"),
-            "{}",
-            found("s1")
-        );
+        assert!(found("").contains("no scenario ``; `ringwright"));
     }
 
     #[test]
-    fn unknown_names_get_suggestions() {
-        assert!(
-            found("gap").contains("similar: s09-gap-alone, s10-gap-member, s11-gap-new"),
-            "{}",
-            found("gap")
-        );
-        assert!(found("s03-cat").contains("s03-cut"), "{}", found("s03-cat"));
-        assert!(
-            found("").contains("no scenario ``; `ringwright"),
-            "{}",
-            found("")
-        );
+    fn former_numbers_still_work() {
+        for (number, name) in NUMBERS {
+            assert_eq!(found(number), name);
+        }
     }
 }

@@ -89,7 +89,7 @@ mod tests {
 
     #[test]
     fn third_node_maps_to_remaining_nodes() {
-        let roles = Roles::new([30, 10, 7, 8].map(NodeId).to_vec(), "s03").expect("four nodes");
+        let roles = Roles::new([30, 10, 7, 8].map(NodeId).to_vec(), "cut").expect("four nodes");
         let script = "0s start 1; 0s start 3; 1s cut 1 <> 2,3; 2s when 2 gather crash 1; 3s heal";
         let script = text::parse(script).expect("a script");
         assert_eq!(

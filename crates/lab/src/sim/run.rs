@@ -34,7 +34,12 @@ pub(crate) struct RunOutput {
 
 /// Runs a seed and shows the result; the exit status tells whether it was as expected.
 pub(crate) fn run(subject: &Subject, seed: u64, output: &RunOutput) -> Outcome {
-    let report = Report::simulate(subject, seed)?;
+    let mut report = Report::simulate(subject, seed)?;
+    for (remedy, run) in subject.remedied(seed)? {
+        report
+            .remedied
+            .push([remedy.into(), text::result(&run.timeline)]);
+    }
     let mut out = anstream::stdout().lock();
     if output.json {
         writeln!(out, "{}", serde_json::json!(report.run.timeline))?;
@@ -65,6 +70,8 @@ pub(super) struct Report {
     expected: Vec<(String, bool)>,
     parameters: String,
     pub(super) run: Run,
+    /// Remedies, and the result of the same seed with each.
+    remedied: Vec<[String; 2]>,
 }
 
 impl Report {
@@ -73,7 +80,9 @@ impl Report {
         let run = subject.run(seed)?;
         let drawn = case.iter().flat_map(|case| &case.parameters);
         let drawn = drawn.map(|(name, time)| format!("{name} {:.3} s", time.as_secs_f64()));
-        let parameters: Vec<String> = drawn.collect();
+        let plan = subject.schedule().map(|it| it.draw(seed, subject.nodes));
+        let world = plan.and_then(|plan| plan.service).map(|it| it.world);
+        let parameters: Vec<String> = drawn.chain(world).collect();
         let lines = case.iter().flat_map(|case| &case.expectations);
         let lines = lines.map(|wanted| {
             let is_met = wanted.check(&run.timeline).is_ok();
@@ -85,6 +94,7 @@ impl Report {
             subject: subject.clone(),
             seed,
             run,
+            remedied: Vec::new(),
         })
     }
 
@@ -134,12 +144,27 @@ impl Report {
             self.subject.sentence()
         )?;
         writeln!(out, "{}\n", self.conditions())?;
+        writeln!(
+            out,
+            "At the end: {BOLD}{}{BOLD:#}.\n",
+            text::result(timeline)
+        )?;
         text::story(out, timeline, all)?;
         writeln!(out)?;
         text::ends(out, timeline)?;
         writeln!(out)?;
         text::lost(out, timeline)?;
         writeln!(out)?;
+        if !self.remedied.is_empty() {
+            writeln!(out, "{BOLD}The same day{BOLD:#}")?;
+            for [remedy, result] in &self.remedied {
+                writeln!(out, "  {remedy:<26}{result}")?;
+            }
+            writeln!(
+                out,
+                "Other days: ringwright sim sweep master1 --seeds 0..100\n"
+            )?;
+        }
         for (is_met, line) in self.verdicts() {
             let (style, word) = if is_met {
                 (GOOD, "as expected    ")
@@ -160,9 +185,16 @@ impl Report {
         let sentence = self.subject.sentence();
         page.text(&format!("{}: {sentence}.", self.subject.name));
         page.text(&format!("{}.", self.conditions()));
+        page.text(&format!(
+            "At the end: {}.",
+            text::result(&self.run.timeline)
+        ));
         page.timeline("", "", &self.run.timeline);
+        if !self.remedied.is_empty() {
+            let rows: Vec<Vec<String>> = self.remedied.iter().map(|row| row.to_vec()).collect();
+            page.table(&["The same day", "At the end"], &rows);
+        }
         page.heading("Expected");
-        page.text(&format!("{} `|` separates alternatives.", story::NOTATION));
         let verdicts = self.verdicts();
         for (_, line) in verdicts.iter().filter(|(is_met, _)| !is_met) {
             page.warning(&format!("not as expected: {line}"));

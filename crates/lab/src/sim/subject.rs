@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use ringwright_command::Failure;
 use ringwright_sims::scenario::Engine;
+use ringwright_sims::scenario::master1::{MASTER1, REPORTED};
+use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Setup};
 use serde::{Deserialize, Serialize};
 
 use super::UNUSABLE;
-use super::name::{self, Named, RANDOM};
+use super::name::{self, Named};
 use crate::story;
 
 /// Name of a subject defined by a script.
@@ -38,7 +40,7 @@ pub(crate) struct SubjectArgs {
 /// Everything needed to run a seed. Contains the content of all files, so that it can be moved to other machines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Subject {
-    /// Name of a scenario, [`RANDOM`] or `script`.
+    /// Name of a scenario or of a kind of schedule, or `script`.
     pub(crate) name: String,
     /// The implementation on the machines.
     pub(crate) implementation: Implementation,
@@ -61,7 +63,7 @@ pub(crate) struct Subject {
     /// End time in µs.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(super) until: Option<u64>,
-    /// Number of nodes for [`RANDOM`], unless it is derived from the seed.
+    /// Number of nodes for a drawn schedule, unless it is derived from the seed.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(super) nodes: Option<u32>,
     /// Command that repeats the run, without the seed.
@@ -76,15 +78,11 @@ impl Subject {
             (None, Some(_)) => None,
             _ => return Err(Failure::new("give either NAME or --script")),
         };
-        let name = match named {
-            Some(Named::Scenario(scenario)) => scenario.name,
-            Some(Named::Random) => RANDOM,
-            None => SCRIPT,
-        };
+        let name = named.map_or(SCRIPT, Named::name);
         let mut subject = Self {
             name: name.into(),
             implementation: implementation(named, given.implementation, !given.confs.is_empty())?,
-            engine: given.engine.unwrap_or(Engine::Step),
+            engine: given.engine.unwrap_or(usual_engine(name)),
             without: given.without.clone(),
             conf: None,
             confs: BTreeMap::new(),
@@ -141,16 +139,17 @@ impl Subject {
     }
 
     fn check(&self, named: Option<Named>) -> Result<(), Failure> {
-        let is_random = matches!(named, Some(Named::Random));
+        let is_random = self.schedule().is_some();
         let has_files = self.conf.is_some() || !self.confs.is_empty() || !self.files.is_empty();
         if is_random && (has_files || !self.without.is_empty()) {
-            return Err(Failure::new(
-                "random generates its own cluster, without --conf, --file and --without",
-            ));
+            return Err(Failure::new(format!(
+                "{} generates its own cluster, without --conf, --file and --without",
+                self.name
+            )));
         }
         if !is_random && self.nodes.is_some() {
             return Err(Failure::new(
-                "--nodes needs `random`; a scenario takes its nodes from corosync.conf",
+                "--nodes needs `random` or `harsh`; a scenario takes its nodes from corosync.conf",
             ));
         }
         if named.is_some() && self.until.is_some() {
@@ -163,22 +162,21 @@ impl Subject {
 
     /// Returns the description of the scenario or script.
     pub(crate) fn sentence(&self) -> &'static str {
-        match name::find(&self.name) {
-            Ok(Named::Scenario(scenario)) => scenario.sentence,
-            Ok(Named::Random) => {
-                "random faults and messages, then a quiet period, in which all must form one ring"
-            }
-            Err(_) => "a script",
-        }
+        name::find(&self.name).map_or("a script", Named::sentence)
+    }
+
+    /// Returns the kind of schedule, unless it is a scenario or a script.
+    pub(super) fn schedule(&self) -> Option<Schedule> {
+        self.name.parse().ok()
     }
 
     /// Describes the implementation and the cluster in one line.
     pub(crate) fn conditions(&self) -> String {
         let software = story::implementation(self.implementation);
-        let conf = match (&self.conf, self.name.as_str()) {
-            _ if self.name == RANDOM => "a random cluster",
-            (None, _) => "the report's corosync.conf (master1 is primary)",
-            (Some(_), _) => "another corosync.conf",
+        let conf = match self.conf {
+            _ if self.schedule().is_some() => "a random cluster",
+            None => "the report's corosync.conf (master1 is primary)",
+            Some(_) => "another corosync.conf",
         };
         let mut text = format!("{software}, {conf}");
         if !self.without.is_empty() {
@@ -191,6 +189,15 @@ impl Subject {
     /// Returns the command that repeats a seed.
     pub(crate) fn replay(&self, seed: u64) -> String {
         format!("{} --seed {seed}", self.command)
+    }
+}
+
+/// Returns the engine that runs a subject by default: the fast one, except for the report's own split.
+fn usual_engine(name: &str) -> Engine {
+    if name == MASTER1.name {
+        Engine::Turmoil
+    } else {
+        Engine::Step
     }
 }
 
@@ -215,12 +222,15 @@ fn implementation(
                 known.join(", ")
             )))
         }
-        (Some(Named::Random), Some(implementation))
+        (Some(Named::Drawn(schedule)), Some(implementation))
             if implementation != Implementation::Ringwright =>
         {
-            Err(Failure::new("random only supports --as ringwright"))
+            Err(Failure::new(format!(
+                "{schedule} only supports --as ringwright"
+            )))
         }
         (_, Some(implementation)) => Ok(implementation),
+        (Some(named), None) if named.name() == MASTER1.name && !has_confs => Ok(REPORTED),
         (Some(Named::Scenario(scenario)), None) => {
             let known = scenario.implementations.iter().rev().copied();
             let mut fitting = known.clone().filter(|implementation| {
@@ -285,10 +295,10 @@ fn command(given: &SubjectArgs, subject: &Subject) -> String {
             let _ = write!(line, " {}", subject.name);
         }
     }
-    if subject.name != RANDOM {
+    if subject.schedule().is_none() {
         let _ = write!(line, " --as {}", subject.implementation.name());
     }
-    if subject.engine != Engine::Step {
+    if subject.engine != usual_engine(&subject.name) {
         let _ = write!(line, " --engine {}", subject.engine);
     }
     for key in &subject.without {

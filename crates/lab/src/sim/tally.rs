@@ -123,7 +123,7 @@ impl Part {
         let shown = &outcomes[..outcomes.len().min(ROWS_MAX)];
         let widths = shown
             .iter()
-            .map(|(outcome, _)| outcome.to_string().chars().count());
+            .map(|(outcome, _)| outcome.words().chars().count());
         let width = widths.max().unwrap_or(0).max(self.column().len());
         writeln!(
             out,
@@ -135,7 +135,7 @@ impl Part {
         for (outcome, tally) in shown {
             let style = if is_bad(outcome) { BAD } else { Style::new() };
             let (count, share) = (tally.count, percent(tally.count, self.summary.runs));
-            let outcome = outcome.to_string();
+            let outcome = outcome.words();
             writeln!(
                 out,
                 "{style}{outcome:<width$}{style:#}  {count:>9}  {share:>8}  {}",
@@ -152,7 +152,6 @@ impl Part {
                 counted(runs, "run")
             )?;
         }
-        writeln!(out, "{}", story::NOTATION)?;
         let Summary { runs, failures, .. } = &self.summary;
         let runs = counted(*runs, "run");
         if failures.is_empty() {
@@ -203,14 +202,13 @@ impl Part {
         let shares: Vec<Share> = outcomes
             .iter()
             .map(|(outcome, tally)| Share {
-                what: outcome.to_string(),
+                what: outcome.words(),
                 count: tally.count,
                 note: format!("seed {}", tally.seed),
                 is_bad: is_bad(outcome),
             })
             .collect();
-        page.shares(self.summary.runs, &shares)
-            .text(story::NOTATION);
+        page.shares(self.summary.runs, &shares);
         for (what, tally) in &self.summary.failures {
             page.warning(&format!(
                 "{} of {}: {what}",
@@ -224,7 +222,7 @@ impl Part {
             let report = super::run::Report::simulate(subject, tally.seed)?;
             let share = percent(tally.count, self.summary.runs);
             page.timeline(
-                &outcome.to_string(),
+                &outcome.words(),
                 &format!(
                     "Seed {}, one of {} ({}).",
                     tally.seed,

@@ -47,7 +47,7 @@ pub(crate) fn story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::
     Ok(())
 }
 
-/// Prints a table with every node's final state, and a summary line.
+/// Prints a table with every node's final state.
 pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     let ends = story::ends(timeline);
     let width = |of: &dyn Fn(&story::Ends) -> String, least: usize| {
@@ -77,8 +77,21 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
         );
         writeln!(out, "{}", line.trim_end())?;
     }
-    writeln!(out, "\nAt the end  {BOLD}{}{BOLD:#}", timeline.outcome())?;
-    writeln!(out, "{DIM}{}{DIM:#}", story::NOTATION)
+    Ok(())
+}
+
+/// Describes the end of a run in one line.
+pub(crate) fn result(timeline: &Timeline) -> String {
+    let holders: Vec<String> = timeline.holders().iter().map(u32::to_string).collect();
+    let address = match holders.len() {
+        0 => "nobody has the floating address".to_owned(),
+        1 => format!("{} has the floating address", holders[0]),
+        _ => format!(
+            "{} have the floating address at once",
+            story::list(&holders)
+        ),
+    };
+    format!("{}; {address}", timeline.outcome().words())
 }
 
 /// Prints the losses by cause.

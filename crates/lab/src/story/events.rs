@@ -64,7 +64,7 @@ pub(crate) fn events(timeline: &Timeline) -> Vec<StoryEvent> {
 }
 
 /// Returns true if a verb is an action of processes, not a fault.
-pub(crate) fn is_process_action(verb: &str) -> bool {
+pub(super) fn is_process_action(verb: &str) -> bool {
     ["send ", "join ", "quit "]
         .iter()
         .any(|work| verb.starts_with(work))

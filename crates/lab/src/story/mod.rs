@@ -1,14 +1,14 @@
 //! Describes a [`Timeline`](ringwright_sims::Timeline): events, final states and losses.
 
 mod events;
+mod faults;
 mod stretch;
 mod summary;
 mod verbs;
 mod words;
 
-pub(crate) use events::{Kind, StoryEvent, events, is_process_action};
+pub(crate) use events::{Kind, StoryEvent, events};
+pub(crate) use faults::faults;
 pub(crate) use stretch::{alarms, holders, joined, list, name, nodes, seconds, verdicts};
 pub(crate) use summary::{Ends, ends, lost};
-pub(crate) use words::{
-    NOTATION, STATES, implementation, ranges, set, shows, software, state, view,
-};
+pub(crate) use words::{STATES, implementation, ranges, set, shows, software, state, view};

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use ringwright_sims::Timeline;
 use ringwright_sims::timeline::{Lane, Micros, Outcome, View};
 
+use super::words::set;
+
 /// Start (inclusive) and end (exclusive).
 pub(crate) type Stretch = (Micros, Micros);
 
@@ -37,26 +39,26 @@ fn stretches(timeline: &Timeline) -> impl Iterator<Item = Stretch> {
 /// The agreement between the nodes, as seen by an observer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Verdict {
-    /// The distinct views of all nodes that have one: `{1}- {2,3}Q`.
-    pub(crate) groups: String,
+    /// The distinct views of all nodes that have one, as `{2,3}`, and whether each is quorate.
+    pub(crate) groups: Vec<(String, bool)>,
     /// The views that are quorate.
     pub(crate) quorate: Vec<String>,
 }
 
 impl Verdict {
     fn new(outcome: &Outcome) -> Self {
-        let shown = outcome
-            .0
-            .values()
-            .filter(|view| matches!(view, View::Members(members, _) if !members.is_empty()));
-        let groups: BTreeSet<&View> = shown.collect();
-        let words = |views: &mut dyn Iterator<Item = &&View>| -> Vec<String> {
-            views.map(ToString::to_string).collect()
-        };
-        let quorate = |view: &&&View| matches!(view, View::Members(_, true));
+        let views: BTreeSet<&View> = outcome.0.values().collect();
+        let groups = views.into_iter().filter_map(|view| match view {
+            View::Members(members, is_quorate) if !members.is_empty() => {
+                Some((set(members), *is_quorate))
+            }
+            _ => None,
+        });
+        let groups: Vec<_> = groups.collect();
+        let quorate = groups.iter().filter(|(_, is_quorate)| *is_quorate);
         Self {
-            groups: words(&mut groups.iter()).join(" "),
-            quorate: words(&mut groups.iter().filter(quorate)),
+            quorate: quorate.map(|(members, _)| members.clone()).collect(),
+            groups,
         }
     }
 }

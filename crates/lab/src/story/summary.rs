@@ -18,7 +18,7 @@ pub(crate) struct Ends {
     pub(crate) software: String,
     /// State of the daemon.
     pub(crate) state: String,
-    /// Output of its tools: `{1,2}Q`, `dead`.
+    /// Output of its tools.
     pub(crate) view: View,
     pub(crate) ring: String,
     pub(crate) floating: bool,

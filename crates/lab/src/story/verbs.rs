@@ -6,6 +6,7 @@ use ringwright_sims::script::{Link, Store, Verb, text};
 use ringwright_sims::timeline::Fault;
 
 use super::stretch::{list, name};
+use super::words::implementation;
 
 /// Describes a fault of a timeline; unknown verbs are returned unchanged.
 pub(crate) fn verb(timeline: &Timeline, fault: &Fault) -> String {
@@ -62,7 +63,13 @@ fn words(timeline: &Timeline, verb: &Verb) -> String {
         Verb::Leave(node) => format!("{} is shut down", one(node)),
         Verb::Restart(node) => format!("{} is restarted", one(node)),
         Verb::Pause(node) => format!("{}'s process is paused", one(node)),
+        Verb::Stall(node) => format!("{}'s whole machine stands still", one(node)),
         Verb::Resume(node) => format!("{}'s process resumes", one(node)),
+        Verb::Disk { node, sync_time } => format!("{}'s disk takes up to {sync_time:?}", one(node)),
+        Verb::Install {
+            node,
+            implementation: program,
+        } => format!("{} is installed on {}", implementation(*program), one(node)),
         Verb::Link { from, to, link } => {
             format!("from {} to {}: {}", all(from), all(to), path(link))
         }
@@ -79,13 +86,7 @@ fn words(timeline: &Timeline, verb: &Verb) -> String {
         Verb::Key { node, key } => format!("{}'s key file becomes key {key}", one(node)),
         Verb::File { node, name } => format!("{}'s corosync.conf becomes {name}", one(node)),
         Verb::Reload(node) => format!("all members of {}'s ring reload their files", one(node)),
-        Verb::Inject { to, bytes } => {
-            format!(
-                "a foreign datagram of {} bytes reaches {}",
-                bytes.len(),
-                one(to)
-            )
-        }
+        Verb::Inject { to, bytes } => format!("{} foreign bytes reach {}", bytes.len(), one(to)),
         Verb::Join { node, pid, group } => format!("process {pid} of {} joins {group}", one(node)),
         Verb::Quit { node, pid, group } => format!("process {pid} of {} leaves {group}", one(node)),
         Verb::Send {
@@ -93,17 +94,15 @@ fn words(timeline: &Timeline, verb: &Verb) -> String {
             pid,
             group,
             len,
-        } => {
-            format!(
-                "process {pid} of {} sends {len} bytes to {group}",
-                one(node)
-            )
-        }
+        } => format!(
+            "process {pid} of {} sends {len} bytes to {group}",
+            one(node)
+        ),
     }
 }
 
 /// Returns the names of nodes; for almost all nodes, only the exceptions.
-fn group(timeline: &Timeline, nodes: &[NodeId]) -> String {
+pub(super) fn group(timeline: &Timeline, nodes: &[NodeId]) -> String {
     let others = timeline.lanes.iter();
     let others = others.filter(|lane| !nodes.contains(&NodeId(lane.node)));
     let others: Vec<&str> = others.map(|lane| lane.name.as_str()).collect();
@@ -135,6 +134,7 @@ fn properties(link: &Link) -> String {
         (link.loss, "lost"),
         (link.duplicate, "duplicated"),
         (link.reorder, "reordered"),
+        (link.ping_loss, "of pings lost"),
     ] {
         if permille > 0 {
             parts.push(format!("{}.{} % {what}", permille / 10, permille % 10));
@@ -146,6 +146,13 @@ fn properties(link: &Link) -> String {
             link.delay,
             link.delay + link.jitter
         ));
+    }
+    if link.rate > 0 {
+        parts.push(format!("{} kbit/s", link.rate));
+    }
+    if link.late_len != usual.late_len {
+        let (len, late) = (link.late_len, link.late_max());
+        parts.push(format!("datagrams of {len} bytes and more {late:?} late"));
     }
     if link.len_max != usual.len_max {
         parts.push(format!("nothing longer than {} bytes", link.len_max));

@@ -17,10 +17,6 @@ pub(crate) const STATES: &[(&str, &str)] = &[
     ("dead", "dead: aborted, exited or killed"),
 ];
 
-/// Explains the short form of views, wherever it is used.
-pub(crate) const NOTATION: &str =
-    "2:{2,3}Q: node 2 shows the members 2 and 3 with quorum; `-` is without.";
-
 /// Returns a short name for a state.
 pub(crate) fn state(state: &State) -> String {
     let word = match state {
@@ -68,7 +64,7 @@ pub(crate) fn set(members: &[u32]) -> String {
     format!("{{{}}}", members.join(","))
 }
 
-/// Shortens three or more consecutive numbers in views: `{1,2,3,5}Q` becomes `{1-3,5}Q`.
+/// Shortens three or more consecutive numbers in views: `{1,2,3,5}` becomes `{1-3,5}`.
 pub(crate) fn ranges(views: &str) -> String {
     let mut is_inside = false;
     let parts = views.split_inclusive(['{', '}']).map(|part| {
@@ -111,9 +107,9 @@ mod tests {
     #[test]
     fn consecutive_members_become_ranges() {
         for (long, short) in [
-            ("{1,2,3,4,6,7,16}Q", "{1-4,6,7,16}Q"),
-            ("1:{1}- 2:{2,3}Q 4:dead", "1:{1}- 2:{2,3}Q 4:dead"),
-            ("{}- {7,8,9}-", "{}- {7-9}-"),
+            ("{1,2,3,4,6,7,16} quorate", "{1-4,6,7,16} quorate"),
+            ("{1} {2,3}", "{1} {2,3}"),
+            ("{} {7,8,9}", "{} {7-9}"),
         ] {
             assert_eq!(ranges(long), short);
         }

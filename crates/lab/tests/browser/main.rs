@@ -29,7 +29,7 @@ fn page(dir: &Path, name: &str, arguments: &[&str]) -> PathBuf {
 }
 
 fn cut(dir: &Path) -> PathBuf {
-    page(dir, "cut.html", &["run", "s03", "--as", "2.4.3"])
+    page(dir, "cut.html", &["run", "cut", "--as", "2.4.3"])
 }
 
 /// Returns a position in the first timeline, given as fractions of its width and height.
@@ -76,14 +76,14 @@ fn pages_load_without_errors_or_requests() {
         page(
             dir.path(),
             "gap.html",
-            &["run", "s09", "--as", "2.4.3", "--seed", "3"],
+            &["run", "gap-alone", "--as", "2.4.3", "--seed", "3"],
         ),
-        page(dir.path(), "twin.html", &["run", "s12", "--as", "3.1.7"]),
+        page(dir.path(), "twin.html", &["run", "twin", "--as", "3.1.7"]),
         page(dir.path(), "random.html", &["run", "random", "--seed", "5"]),
         page(
             dir.path(),
             "sweep.html",
-            &["sweep", "s09", "--as", "2.4.3", "--seeds", "0..100"],
+            &["sweep", "gap-alone", "--as", "2.4.3", "--seeds", "0..100"],
         ),
         page(
             dir.path(),
@@ -151,7 +151,7 @@ fn tooltip_describes_every_node() {
     // 10 s, the fault.
     browser.drag(at(&browser, 0.4, 0.5), &[]);
     assert!(
-        tip(&browser).contains("⚑ 10.000 s cut 1 > 2,3"),
+        tip(&browser).contains("⚑ 10.000 s primary cut off from secondary and terciary"),
         "{}",
         tip(&browser)
     );

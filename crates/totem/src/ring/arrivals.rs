@@ -15,6 +15,8 @@ pub(super) struct Arrivals {
     joins: BTreeMap<NodeId, (Instant, Instant)>,
     /// When a link to each node last came up.
     links: BTreeMap<NodeId, Instant>,
+    /// When each node was first declared failed on a fast ring.
+    accused: BTreeMap<NodeId, Instant>,
 }
 
 impl Arrivals {
@@ -24,6 +26,15 @@ impl Arrivals {
 
     pub(super) fn on_link(&mut self, node: NodeId, now: Instant) {
         self.links.insert(node, now);
+    }
+
+    /// Records that a member has declared a node failed, and returns when one first did.
+    pub(super) fn accuse(&mut self, node: NodeId, now: Instant) -> Instant {
+        *self.accused.entry(node).or_insert(now)
+    }
+
+    pub(super) fn accused(&self, node: NodeId) -> Option<Instant> {
+        self.accused.get(&node).copied()
     }
 
     /// Returns when a link to a node came up that has sent no JOIN since.

@@ -17,7 +17,7 @@ pub enum LinkHint {
     ProcessUp(NodeId),
     /// The local address or carrier is gone, so no other node can be heard.
     LinkDown,
-    /// This node is reached through another member, which counts as the answer to a ping.
+    /// This node is reached through another member, or a long message of it is arriving, which counts as the answer to a ping.
     Relayed(NodeId),
     /// As [`LinkHint::PortUnreachable`], and this node's process has since been asked in vain for [`LinkHint::CHECK_TIME`].
     ProcessGone(NodeId),

@@ -16,6 +16,9 @@ use crate::{Instant, NodeId, RingId};
 /// Maximum number of consecutive reinstatements before the consensus timeout has to decide.
 const REINSTATEMENTS_MAX: u32 = 16;
 
+/// The number of chances to reinstate a member that a node gets before others decide; see [`culprit`].
+const QUEUED_REINSTATEMENTS: u32 = 4;
+
 /// A node that misses most candidates waits this many times as long for them: the fault is more likely its own. Source: Dadgar,
 /// Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection".
 const DOUBT_FACTOR: u32 = 8;
@@ -138,9 +141,11 @@ impl Gather {
         committed.flatten().unwrap_or(Phase::Gather(next))
     }
 
-    /// If a peer has declared a node failed and we haven't heard from it either, don't wait for it until the consensus timeout.
+    /// If a peer has declared a node failed and we haven't heard from it either, don't wait for it until the consensus timeout. A peer
+    /// that has declared this node failed too may hear nobody, and the silent node may only be waiting for its commit token.
     fn confirm_failed(&self, cx: &mut Context, join: &Join) -> bool {
-        let reinstate_after = cx.reinstate_after().filter(|_| !cx.mode.is_patient());
+        let is_witness = !cx.mode.is_patient() && !join.failed_list.contains(&cx.me);
+        let reinstate_after = cx.reinstate_after().filter(|_| is_witness);
         if reinstate_after.is_none_or(|reinstate_after| cx.now < self.began + reinstate_after) {
             return false;
         }
@@ -383,7 +388,7 @@ impl Gather {
 /// Three deviations from corosync ensure that this terminates. Failed lists sent before the last ring are ignored, and so are
 /// those of nodes that were not on our ring; consensus decides. Just after we installed a ring or reinstated a node, until
 /// `ignore_failures_until`, all are ignored, since their senders may not know our current state yet. They repeat their JOIN
-/// if it still applies. A fourth protects healthy members; see [`outranks`].
+/// if it still applies. A fourth protects healthy members; see [`outranks`] and [`culprit`].
 pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
     let from = join.system_from;
     let accused = join.failed_list.contains(&cx.me);
@@ -406,8 +411,12 @@ pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
         // If a node considers us failed, we consider it failed too.
         news |= cx.fail(from);
     } else if cx.installed.members.contains(&from) {
+        let disputed = |node: &&NodeId| **node != from && is_heard_member(cx, **node);
+        let count = join.failed_list.iter().filter(disputed).count();
         for &node in &join.failed_list {
-            news |= !outranks(cx, node, from) && cx.fail(node);
+            if !outranks(cx, node, from) {
+                news |= culprit(cx, node, from, count).is_some_and(|culprit| cx.fail(culprit));
+            }
         }
     }
     if let (true, Some(&leaver)) = (join.is_leave(), join.failed_list.last()) {
@@ -426,10 +435,41 @@ fn is_current(cx: &Context, join: &Join) -> bool {
 
 /// Returns true if the word of `accuser` alone doesn't exclude `node`, a member that answered long before it.
 fn outranks(cx: &Context, node: NodeId, accuser: NodeId) -> bool {
+    // corosync has started in place of a process that was already given up. It replies in kind, and never takes that back.
+    let is_reply = cx.stances.is_corosync(accuser) && cx.arrivals.accused(accuser).is_some();
     !cx.is_corosync()
         && node != cx.me
         && cx.installed.members.contains(&node)
-        && cx.arrivals.precedes(node, accuser, cx.usual_answer())
+        && (is_reply || cx.arrivals.precedes(node, accuser, cx.usual_answer()))
+}
+
+/// Returns true if a member is still a candidate, and it or its host has just answered.
+fn is_heard_member(cx: &Context, node: NodeId) -> bool {
+    let heard = cx.arrivals.last(node).max(cx.pings.answered(node));
+    heard.is_some_and(|at| cx.now < at + cx.usual_answer() * 2)
+        && cx.installed.members.contains(&node)
+        && cx.lists.is_candidate(node)
+        && !cx.suspicions.is_refused(node)
+}
+
+/// Returns who has to go now that the member `accuser` has declared `node` failed, as one of `count` that this node hears; `None` for
+/// nobody yet.
+///
+/// A fast ring gives up on a node early, perhaps while its answer waits in a queue. So the accuser gets time to reinstate it. If it
+/// then still misses several members, the fault is its own. If it misses one, that goes: on a path that is broken in one direction,
+/// only the end that hears the other can tell when to call again.
+fn culprit(cx: &mut Context, node: NodeId, accuser: NodeId, count: usize) -> Option<NodeId> {
+    let is_disputed = node != accuser && !cx.mode.is_patient() && is_heard_member(cx, node);
+    let Some(wait) = cx.reinstate_after().filter(|_| is_disputed) else {
+        return Some(node);
+    };
+    let since = cx.arrivals.accuse(node, cx.now);
+    let mut grace = (cx.timing.consensus / 2).min(wait * QUEUED_REINSTATEMENTS);
+    if cx.arrivals.accused(accuser).is_some_and(|at| at < since) {
+        // It only replies in kind, so the first complaint is decided first.
+        grace += cx.usual_answer();
+    }
+    (cx.now >= since + grace).then_some(if count > 1 { accuser } else { node })
 }
 
 pub(super) fn repeat_join(cx: &mut Context) {

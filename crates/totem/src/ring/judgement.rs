@@ -65,6 +65,9 @@ impl Context {
     /// The ring has become patient: deadlines that were set early move to corosync's.
     fn withdraw_suspicions(&mut self) {
         self.suspicions.forget();
+        for &node in self.lists.failed() {
+            self.arrivals.accuse(node, self.now);
+        }
         self.timers.cancel(Timer::Suspicion);
         self.timers.cancel(Timer::Ping);
         if self.timers.is_set(Timer::TokenLoss) {
@@ -76,6 +79,12 @@ impl Context {
     pub(super) fn loss(&self) -> Duration {
         let loss = self.timing.loss(self.pace.longest());
         self.doubled(loss).min(self.timing.token)
+    }
+
+    /// Returns true if half of the time for the token has passed.
+    pub(super) fn has_waited_half(&self) -> bool {
+        let lost = self.timers.at(Timer::TokenLoss);
+        lost.is_some_and(|at| at <= self.now + self.loss() / 2)
     }
 
     /// Returns how long to wait for silent suspects if other nodes answer; `None` if only `consensus` decides.

@@ -411,6 +411,9 @@ impl Ring {
             }
             Frame::Mcast(mcast) => {
                 stats.mcast_rx += 1;
+                if mcast.ring_id == self.cx.ring_id {
+                    self.cx.pings.on_message(self.cx.now);
+                }
                 self.on_mcast(&mcast, datagram);
             }
             Frame::MergeDetect(merge) => {
@@ -588,6 +591,8 @@ impl Ring {
         }
         self.cx.reserve(self.cx.ring_seq_high + 4);
         let overdue = !matches!(self.phase, Phase::Gather(_)) && self.cx.is_token_overdue();
+        let is_forming = matches!(self.phase, Phase::Commit(_) | Phase::Recovery(_));
+        let has_waited = is_forming && self.cx.has_waited_half();
         self.cx.note_join(join);
         let next = match &mut self.phase {
             Phase::Gather(phase) => phase.on_join(&mut self.cx, join),
@@ -597,6 +602,10 @@ impl Ring {
         };
         let gathers = matches!(next, Some(Phase::Gather(_)));
         self.enter(next);
+        if has_waited && gathers {
+            // Only the first member notices that the token took too long. The others would learn it one attempt after the other.
+            self.cx.failed_attempts = self.cx.failed_attempts.saturating_add(1);
+        }
         if overdue && gathers {
             // This node was about to declare the token lost itself.
             self.cx.lose_token();

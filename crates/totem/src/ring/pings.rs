@@ -162,9 +162,24 @@ impl Pings {
         }
     }
 
+    /// Records a message of this ring. While those arrive, the token and the answers to pings may be waiting behind more of them,
+    /// so silent hosts get their time again.
+    pub(super) fn on_message(&mut self, now: Instant) {
+        if self.silence.is_some() {
+            for host in self.hosts.values_mut().filter(|it| it.answered.is_none()) {
+                host.asked = host.asked.and(Some(now));
+            }
+        }
+    }
+
     /// Returns when the token became overdue, and the last round of pings since.
     pub(super) fn silence(&self) -> Option<(Instant, Instant)> {
         self.silence
+    }
+
+    /// Returns when a host has answered in this silence.
+    pub(super) fn answered(&self, node: NodeId) -> Option<Instant> {
+        self.hosts.get(&node)?.answered
     }
 
     /// Returns true if any host has answered in this silence.

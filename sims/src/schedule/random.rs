@@ -1,6 +1,5 @@
-//! Draws schedules from a seed: work and faults, followed by a period without faults.
+//! Draws a random schedule: many messages and many faults at once, on a fast network.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -10,12 +9,11 @@ use ringwright_node::ring::{FailureDetection, PhaseName};
 use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
+use super::{Plan, conf};
 use crate::history::PAYLOAD_MIN;
-use crate::implementation::Implementation;
 use crate::rng::Rng;
 use crate::script::{Link, Script, Store, Verb};
 use crate::settings::Settings;
-use crate::setup::Setup;
 
 /// The groups that processes join: process 1 the first, process 2 the second.
 const GROUPS: [&str; 2] = ["red", "blue"];
@@ -29,23 +27,7 @@ const PATIENT_ONE_IN: u64 = 3;
 /// One in this many seeds has slow disks.
 const SLOW_DISK_ONE_IN: u64 = 5;
 
-/// A planned run: the cluster, the script, and the end of the faults.
-#[derive(Clone, Debug)]
-pub struct Plan {
-    /// The cluster.
-    pub settings: Settings,
-    /// The script.
-    pub script: Script,
-    /// The end of all faults, after which the cluster has to settle.
-    pub faults_end: Instant,
-}
-
-/// Draws a plan. If `nodes` is `None`, the seed selects 2 to 7.
-///
-/// # Panics
-/// Panics with more than 384 nodes.
-#[must_use]
-pub fn draw(seed: u64, nodes: Option<u32>) -> Plan {
+pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     let mut rng = Rng::new(seed ^ 0x5C4E_D01E);
     let drawn = u32::try_from(rng.range(2, 7)).expect("the number is small");
     let mut settings = Settings::new(nodes.unwrap_or(drawn), rng.bits());
@@ -93,6 +75,7 @@ pub fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         settings,
         script,
         faults_end: end_of_faults,
+        service: None,
     }
 }
 
@@ -114,35 +97,18 @@ fn short_keys(suspects_early: bool) -> TimingKeys {
 
 /// Returns the same cluster on knet, with this number of links.
 fn on_knet(settings: &Settings, links: u64, keys: &mut TimingKeys) -> Settings {
-    let mut conf = String::from("totem {\n version: 2\n cluster_name: c\n transport: knet\n");
+    let mut totem = format!(" failure_detection: {}\n", keys.failure_detection.word());
     for key in TIMING_KEYS {
         if let Field::Number(field) = key.field
             && let Some(value) = field(keys)
         {
-            let _ = writeln!(conf, " {}: {value}", key.name);
+            let _ = writeln!(totem, " {}: {value}", key.name);
         }
     }
-    let _ = writeln!(
-        conf,
-        " failure_detection: {}",
-        keys.failure_detection.word()
-    );
-    conf.push_str("}\nquorum {\n provider: corosync_votequorum\n");
-    if settings.quorum.wait_for_all == Some(1) {
-        conf.push_str(" wait_for_all: 1\n");
-    }
-    conf.push_str("}\nnodelist {\n");
-    for node in 1..=settings.nodes {
-        let _ = writeln!(conf, " node {{\n  nodeid: {node}\n  name: n{node}");
-        for link in 0..links {
-            let [high, low] = u16::try_from(node).expect("few nodes").to_be_bytes();
-            let _ = writeln!(conf, "  ring{link}_addr: 10.{link}.{high}.{low}");
-        }
-        conf.push_str(" }\n");
-    }
-    conf.push_str("}\n");
-    let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new());
-    Settings::from_setup(setup.expect("nodes with addresses"), settings.seed)
+    let waits = settings.quorum.wait_for_all == Some(1);
+    let quorum = if waits { " wait_for_all: 1\n" } else { "" };
+    let text = conf::text(settings.nodes, links, &totem, quorum);
+    Settings::from_setup(conf::setup(&text), settings.seed)
 }
 
 /// Returns the link properties without faults: usually fast, but sometimes slow enough for phases to last.
@@ -499,6 +465,7 @@ impl Draft {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::setup::Setup;
 
     #[test]
     fn some_schedules_break_single_knet_links() {

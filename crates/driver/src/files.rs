@@ -1,0 +1,132 @@
+//! The files of a node's state: [private ones](crate::private_files) on a real machine, or those of a simulated disk.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::{FileExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::host::{self, Disk};
+use crate::private_files::{self, ignore_missing, with_path};
+
+/// An open file.
+#[derive(Debug)]
+pub(crate) enum File {
+    Real(fs::File),
+    Simulated(Arc<dyn Disk>, PathBuf),
+}
+
+impl File {
+    pub(crate) fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.write_all_at(bytes, offset),
+            Self::Simulated(disk, path) => disk.write(path, offset, bytes),
+        }
+    }
+
+    pub(crate) fn set_len(&self, len: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.set_len(len),
+            Self::Simulated(disk, path) => disk.set_len(path, len),
+        }
+    }
+
+    pub(crate) fn sync_data(&self) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.sync_data(),
+            Self::Simulated(disk, _) => disk.sync(),
+        }
+    }
+
+    /// Returns false if the file was deleted, or replaced without being reopened.
+    pub(crate) fn is_there(&self) -> bool {
+        match self {
+            Self::Real(file) => file.metadata().is_ok_and(|it| it.nlink() > 0),
+            Self::Simulated(disk, path) => disk.read(path).is_some(),
+        }
+    }
+}
+
+fn disk() -> Option<Arc<dyn Disk>> {
+    host::simulated().map(|host| host.disk())
+}
+
+/// Creates a directory if necessary; see [`private_files::open_directory`].
+pub(crate) fn open_directory(directory: &Path) -> io::Result<()> {
+    disk().map_or_else(|| private_files::open_directory(directory), |_| Ok(()))
+}
+
+/// Reads a file; `None` if it doesn't exist.
+pub(crate) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    disk().map_or_else(|| private_files::read(path), |disk| Ok(disk.read(path)))
+}
+
+/// Opens a file for reading and, if permitted, writing; `None` if it doesn't exist.
+pub(crate) fn open(path: &Path) -> io::Result<Option<File>> {
+    let Some(disk) = disk() else {
+        let file = private_files::open_file(path).map_err(|error| with_path(path, &error))?;
+        return Ok(file.map(File::Real));
+    };
+    Ok(Some(File::Simulated(disk, path.to_owned())).filter(File::is_there))
+}
+
+pub(crate) fn open_or_create(path: &Path) -> io::Result<File> {
+    let Some(disk) = disk() else {
+        return private_files::open_or_create(path).map(File::Real);
+    };
+    disk.write(path, 0, &[])?;
+    Ok(File::Simulated(disk, path.to_owned()))
+}
+
+/// Atomically replaces a file in a directory, and returns the new one.
+pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Result<File> {
+    let Some(disk) = disk() else {
+        return private_files::replace(directory, path, content).map(File::Real);
+    };
+    let new = path.with_extension("new");
+    let write = || {
+        disk.set_len(&new, 0)?;
+        disk.write(&new, 0, content)?;
+        disk.sync()?;
+        disk.rename(&new, path)?;
+        disk.sync()
+    };
+    write().map_err(|error| with_path(path, &error))?;
+    Ok(File::Simulated(disk, path.to_owned()))
+}
+
+/// Atomically gives the content of a file, if it exists, a second name in the same directory.
+pub(crate) fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
+    if let Some(disk) = disk() {
+        let keep = |content: Vec<u8>| replace(Path::new(""), copy, &content).map(drop);
+        return disk.read(path).map_or(Ok(()), keep);
+    }
+    let linked = copy.with_extension("new");
+    let keep = || {
+        ignore_missing(fs::remove_file(&linked))?;
+        ignore_missing(fs::hard_link(path, &linked))?;
+        ignore_missing(fs::rename(&linked, copy))
+    };
+    keep().map_err(|error| with_path(copy, &error))
+}
+
+/// Renames a damaged file to an unused name: `a.xml` to `a.damaged-1.xml`.
+pub(crate) fn set_aside(path: &Path) -> io::Result<PathBuf> {
+    let disk = disk();
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let extension = path.extension().map(|end| end.to_string_lossy());
+    let extension = extension.map_or(String::new(), |end| format!(".{end}"));
+    let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
+    let is_free = |path: &PathBuf| match &disk {
+        Some(disk) => disk.read(path).is_none(),
+        None => fs::symlink_metadata(path).is_err(),
+    };
+    let free = (1..u32::MAX).map(name).find(is_free);
+    let aside = free.unwrap_or_else(|| name(u32::MAX));
+    let renamed = match &disk {
+        Some(disk) => disk.rename(path, &aside),
+        None => fs::rename(path, &aside),
+    };
+    renamed.map_err(|error| with_path(&aside, &error))?;
+    Ok(aside)
+}

@@ -1,0 +1,213 @@
+//! The paths between the machines, which lose, delay, queue and duplicate packets.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use ringwright_config::network;
+use ringwright_node::{Instant, NodeId};
+use ringwright_totem::wire::Kind;
+
+use super::flight::{Flight, FlightKind, kind_number};
+use super::losses::Cause;
+use crate::rng::Rng;
+use crate::script::Link;
+
+/// With a longer delay, timers may expire although nothing is lost.
+const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
+
+/// The longest time that a packet waits for a link's bandwidth; then it is dropped.
+const QUEUE_MAX: Duration = Duration::from_millis(500);
+
+/// The bytes that Ethernet, IP and UDP add to a datagram.
+const HEADERS_LEN: usize = 66;
+
+/// One direction between two machines.
+#[derive(Debug, Default)]
+struct Path {
+    link: Link,
+    /// Links that differ from `link`, by the network of the receiver's address.
+    specific: BTreeMap<u64, Link>,
+    /// The arrival time of the last datagram that must not be overtaken.
+    last: Instant,
+    /// The time at which its queue will be empty.
+    free: Instant,
+}
+
+impl Path {
+    fn link(&self, destination: IpAddr) -> &Link {
+        if self.specific.is_empty() {
+            return &self.link;
+        }
+        let specific = network(destination).and_then(|network| self.specific.get(&network));
+        specific.unwrap_or(&self.link)
+    }
+}
+
+/// All paths; those that were never mentioned are perfect.
+#[derive(Debug, Default)]
+pub(super) struct Paths {
+    paths: BTreeMap<(NodeId, NodeId), Path>,
+    /// Frames that are to be lost: receiver, type and number.
+    drops: Vec<(NodeId, Kind, u32)>,
+}
+
+impl Paths {
+    /// Sets the properties of a path; with a `network`, only for addresses in that.
+    pub(super) fn set(&mut self, path: (NodeId, NodeId), network: Option<u64>, link: Link) {
+        let path = self.paths.entry(path).or_default();
+        if let Some(network) = network {
+            path.specific.insert(network, link);
+        } else {
+            path.specific.clear();
+            path.link = link;
+        }
+    }
+
+    pub(super) fn drop_next(&mut self, to: NodeId, kind: Kind, count: u32) {
+        self.drops.push((to, kind, count));
+    }
+
+    /// Returns the properties of the link that leads to an address.
+    pub(super) fn link(&self, from: NodeId, to: NodeId, destination: IpAddr) -> Link {
+        let path = self.paths.get(&(from, to));
+        path.map_or_else(Link::default, |path| path.link(destination).clone())
+    }
+
+    /// Returns the properties of a path, apart from those of single networks.
+    pub(super) fn usual_link(&self, from: NodeId, to: NodeId) -> Link {
+        let path = self.paths.get(&(from, to));
+        path.map_or_else(Link::default, |path| path.link.clone())
+    }
+
+    pub(super) fn heal(&mut self) {
+        for path in self.paths.values_mut() {
+            path.specific.clear();
+            path.link = Link::default();
+        }
+        self.drops.clear();
+    }
+
+    /// Returns true if all datagrams arrive soon, once and in order.
+    pub(super) fn is_steady(&self) -> bool {
+        let paths = self.paths.values();
+        let mut links = paths.flat_map(|path| path.specific.values().chain([&path.link]));
+        let is_steady = |link: &Link| {
+            let altered = link.loss + link.duplicate + link.reorder + link.ping_loss;
+            altered == 0 && !link.cut && !link.refused && link.delay < DELAY_STEADY_MAX
+        };
+        self.drops.is_empty() && links.all(is_steady)
+    }
+
+    /// Returns the arrival times of a packet that is sent now, and of its duplicate.
+    pub(super) fn carry(
+        &mut self,
+        now: Instant,
+        flight: &Flight,
+        rng: &mut Rng,
+    ) -> Result<[Option<Instant>; 2], Fate> {
+        let path = self.paths.entry((flight.from, flight.to)).or_default();
+        let (link, len) = (path.link(flight.destination), flight.bytes.len());
+        let is_ping = matches!(flight.kind, FlightKind::Ping | FlightKind::Pong);
+        if link.refused && flight.kind == FlightKind::Datagram {
+            return Err(Fate::Refused);
+        } else if link.cut {
+            return Err(Fate::Lost(Cause::Cut));
+        } else if len > link.len_max {
+            return Err(Fate::Lost(Cause::TooLong));
+        } else if rng.chance(link.loss) || is_ping && rng.chance(link.ping_loss) {
+            return Err(Fate::Lost(Cause::Loss));
+        } else if take_requested_drop(&mut self.drops, flight) {
+            return Err(Fate::Lost(Cause::Chosen));
+        }
+        let (mut sent, mut last) = (now, path.last);
+        if link.rate > 0 {
+            if path.free.since(now) > QUEUE_MAX {
+                return Err(Fate::Lost(Cause::Full));
+            }
+            let bits = 8 * (len + HEADERS_LEN) as u64;
+            sent = now.max(path.free) + Duration::from_millis(bits) / link.rate;
+        }
+        let is_duplicated = rng.chance(link.duplicate);
+        let mut arrival = || {
+            let at = sent + link.delay + rng.duration(link.jitter);
+            if len >= link.late_len {
+                at + link.late_max()
+            } else if rng.chance(link.reorder) {
+                at + rng.duration(link.late_max())
+            } else {
+                last = at.max(last);
+                last
+            }
+        };
+        let arrivals = [Some(arrival()), is_duplicated.then(arrival)];
+        (path.free, path.last) = (sent, last);
+        Ok(arrivals)
+    }
+}
+
+/// What happens to a packet that doesn't arrive.
+pub(super) enum Fate {
+    Lost(Cause),
+    /// A packet filter refuses it on the receiver's behalf.
+    Refused,
+}
+
+fn take_requested_drop(drops: &mut [(NodeId, Kind, u32)], flight: &Flight) -> bool {
+    let drop = drops.iter_mut().find(|(to, of, count)| {
+        *to == flight.to && *count > 0 && Some(of.number()) == kind_number(&flight.bytes)
+    });
+    drop.map(|(_, _, count)| *count -= 1).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+    use crate::host::Seal;
+
+    /// Returns the milliseconds after which packets of these lengths arrive, if they are all sent at once.
+    fn carried(link: Link, kind: FlightKind, lengths: &[usize]) -> Vec<Option<u128>> {
+        let (mut paths, mut rng) = (Paths::default(), Rng::new(1));
+        paths.set((NodeId(1), NodeId(2)), None, link);
+        let carry = |&len: &usize| {
+            let flight = Flight {
+                from: NodeId(1),
+                to: NodeId(2),
+                source: Ipv4Addr::LOCALHOST.into(),
+                destination: Ipv4Addr::LOCALHOST.into(),
+                port: 0,
+                seal: Seal::Plain,
+                bytes: vec![0; len].into(),
+                kind,
+            };
+            let [at, _] = paths.carry(Instant::ZERO, &flight, &mut rng).ok()?;
+            Some(at?.since(Instant::ZERO).as_millis())
+        };
+        lengths.iter().map(carry).collect()
+    }
+
+    #[test]
+    fn a_narrow_link_queues_for_half_a_second() {
+        let link = Link {
+            rate: 40,
+            ..Link::default()
+        };
+        let arrivals = carried(link, FlightKind::Datagram, &[1000 - HEADERS_LEN; 4]);
+        assert_eq!(arrivals, [Some(200), Some(400), Some(600), None]);
+    }
+
+    #[test]
+    fn filters_pick_long_datagrams_and_pings() {
+        let link = Link {
+            late_len: 400,
+            late: Duration::from_secs(1),
+            ping_loss: 1000,
+            ..Link::default()
+        };
+        let arrivals = carried(link.clone(), FlightKind::Datagram, &[400, 399]);
+        assert_eq!(arrivals, [Some(1000), Some(0)]);
+        assert_eq!(carried(link, FlightKind::Ping, &[0]), [None]);
+    }
+}

@@ -1,0 +1,106 @@
+//! Draws schedules from a seed: work and faults, followed by a period without faults.
+
+mod conf;
+mod harsh;
+mod random;
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use ringwright_node::Instant;
+
+use crate::check::healthy::Healthy;
+use crate::script::Script;
+use crate::settings::Settings;
+
+/// A kind of schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Schedule {
+    /// Many messages and many faults at once, among 2 to 7 nodes on a fast network.
+    Random,
+    /// A cluster with a floating address in a world that the seed draws first: 2 to 64 nodes, round trips of up to 300 ms, narrow
+    /// links, slow disks, busy processors and operators. Most seeds spare a majority, which has to go on serving.
+    Harsh,
+}
+
+impl Schedule {
+    /// Both kinds.
+    pub const ALL: [Self; 2] = [Self::Random, Self::Harsh];
+
+    /// Returns its name on command lines.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Random => "random",
+            Self::Harsh => "harsh",
+        }
+    }
+
+    /// Draws a plan. If `nodes` is `None`, the seed selects their number.
+    ///
+    /// # Panics
+    /// Panics with more than 384 nodes.
+    #[must_use]
+    pub fn draw(self, seed: u64, nodes: Option<u32>) -> Plan {
+        match self {
+            Self::Random => random::draw(seed, nodes),
+            Self::Harsh => harsh::draw(seed, nodes),
+        }
+    }
+}
+
+impl fmt::Display for Schedule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl FromStr for Schedule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|it| it.name() == text);
+        found.ok_or_else(|| format!("unknown schedule `{text}`: must be random or harsh"))
+    }
+}
+
+/// A planned run: the cluster, the script, and the end of the faults.
+#[derive(Clone, Debug)]
+pub struct Plan {
+    /// The cluster.
+    pub settings: Settings,
+    /// The script.
+    pub script: Script,
+    /// The end of all faults, after which the cluster has to settle.
+    pub faults_end: Instant,
+    /// What the cluster provides. If set, the times above count from the moment at which it first does.
+    pub service: Option<Service>,
+}
+
+/// The resources of a cluster, and the nodes that have to go on serving during the faults.
+#[derive(Clone, Debug)]
+pub struct Service {
+    /// The world and the kinds of its faults, in words.
+    pub world: String,
+    /// The script that starts the cluster.
+    pub boot: Script,
+    /// The resource manager's configuration, as XML.
+    pub cib: String,
+    /// The ids of its resources.
+    pub resources: Vec<&'static str>,
+    /// The nodes that no fault may harm; `None` if the faults spare no majority.
+    pub healthy: Option<Healthy>,
+}
+
+impl Plan {
+    /// Returns the plan with its faults and work later by this time.
+    pub(crate) fn delayed(&self, time: Duration) -> Self {
+        let mut plan = self.clone();
+        for (at, _) in &mut plan.script {
+            *at = *at + time;
+        }
+        plan.faults_end = plan.faults_end + time;
+        plan
+    }
+}

@@ -1,0 +1,262 @@
+//! A disk that takes its time, fills up, and loses what wasn't synced when the power fails.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use ringwright::host;
+
+use crate::rng::Rng;
+
+/// The files on a disk, as [`Disk::backup`] returns them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Files(BTreeMap<PathBuf, Vec<u8>>);
+
+#[derive(Clone, Debug)]
+enum Change {
+    Write(PathBuf, usize, Vec<u8>),
+    SetLen(PathBuf, usize),
+    Rename(PathBuf, PathBuf),
+}
+
+impl Files {
+    fn apply(&mut self, change: &Change) {
+        match change {
+            Change::Write(path, offset, bytes) => {
+                let (file, end) = (
+                    self.0.entry(path.clone()).or_default(),
+                    offset + bytes.len(),
+                );
+                file.resize(file.len().max(end), 0);
+                file[*offset..end].copy_from_slice(bytes);
+            }
+            Change::SetLen(path, len) => self.0.entry(path.clone()).or_default().resize(*len, 0),
+            Change::Rename(from, to) => {
+                let file = self.0.remove(from);
+                self.0.extend(file.map(|file| (to.clone(), file)));
+            }
+        }
+    }
+}
+
+/// The disk of a simulated machine, with the files of its nodes and replicas.
+#[derive(Debug, Default)]
+pub struct Disk(Mutex<State>);
+
+#[derive(Debug, Default)]
+struct State {
+    /// The files as the process sees them, and as they would certainly survive.
+    cached: Files,
+    durable: Files,
+    /// The changes between the two, oldest first, and the number of those before them.
+    changes: VecDeque<Change>,
+    completed: usize,
+    /// The number of changes that syncs have covered, and the syncs that nobody waits for yet.
+    synced: usize,
+    syncs: u32,
+    sync_time: Duration,
+    is_full: bool,
+    is_failing: bool,
+}
+
+impl State {
+    fn complete(&mut self, count: usize) {
+        while self.completed < count
+            && let Some(change) = self.changes.pop_front()
+        {
+            self.durable.apply(&change);
+            self.completed += 1;
+        }
+    }
+
+    /// Forgets all changes that aren't durable.
+    fn restart(&mut self) {
+        self.changes.clear();
+        (self.synced, self.syncs) = (self.completed, 0);
+        self.cached = self.durable.clone();
+    }
+}
+
+impl Disk {
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sets how long each sync takes. Default: no time.
+    pub fn set_sync_time(&self, time: Duration) {
+        self.state().sync_time = time;
+    }
+
+    /// Sets whether the disk is full: files can then be overwritten, but can't grow.
+    pub fn set_full(&self, is_full: bool) {
+        self.state().is_full = is_full;
+    }
+
+    /// Sets whether syncs fail. What they should have covered stays in the cache.
+    pub fn set_failing(&self, is_failing: bool) {
+        self.state().is_failing = is_failing;
+    }
+
+    /// Returns the files that are durable now.
+    #[must_use]
+    pub fn backup(&self) -> Files {
+        self.state().durable.clone()
+    }
+
+    /// Replaces all files; `Files::default()` wipes the disk. Do this while the machine is off.
+    pub fn restore(&self, files: Files) {
+        let mut state = self.state();
+        state.durable = files;
+        state.restart();
+    }
+
+    /// Flips one bit in the largest file, before the zeros at its end. Do this while the machine is off.
+    pub fn flip_bit(&self, rng: &mut Rng) {
+        let bit = 1 << rng.below(8);
+        self.damage(rng, |file, at| file[at] ^= bit);
+    }
+
+    /// Cuts the largest file short, before the zeros at its end. Do this while the machine is off.
+    pub fn lose_end(&self, rng: &mut Rng) {
+        self.damage(rng, Vec::truncate);
+    }
+
+    fn damage(&self, rng: &mut Rng, damage: impl FnOnce(&mut Vec<u8>, usize)) {
+        let mut files = self.backup();
+        if let Some(file) = files.0.values_mut().max_by_key(|file| file.len())
+            && let Some(last) = file.iter().rposition(|byte| *byte != 0)
+        {
+            // What was written last matters most, so distances from the end are spread over all their magnitudes.
+            let reach = (2 << rng.below(u64::from((last + 1).ilog2()) + 1)).min(last as u64 + 1);
+            damage(file, last - index(rng.below(reach)));
+        }
+        self.restore(files);
+    }
+
+    /// Returns true while a sync is in progress.
+    pub(super) fn is_syncing(&self) -> bool {
+        let state = self.state();
+        state.completed < state.synced
+    }
+
+    /// Makes all changes durable, as if only the process had ended.
+    pub(super) fn flush(&self) {
+        self.state().complete(usize::MAX);
+    }
+
+    /// The power fails: the oldest of the changes that aren't durable survive, and the next write is torn.
+    pub(super) fn lose_power(&self, rng: &mut Rng) {
+        let mut state = self.state();
+        let kept = state.completed + index(rng.range(0, state.changes.len() as u64));
+        state.complete(kept);
+        if let Some(Change::Write(path, offset, mut bytes)) = state.changes.pop_front() {
+            bytes.truncate(index(rng.below(bytes.len() as u64)));
+            state.durable.apply(&Change::Write(path, offset, bytes));
+        }
+        state.restart();
+    }
+
+    /// Makes a change that leaves a file at least `len` bytes long.
+    fn change(&self, path: &Path, len: usize, change: Change) -> io::Result<()> {
+        let mut state = self.state();
+        let before = state.cached.0.get(path).map(Vec::len);
+        if state.is_full && before < Some(len) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        state.cached.apply(&change);
+        state.changes.push_back(change);
+        Ok(())
+    }
+}
+
+fn index(number: u64) -> usize {
+    usize::try_from(number).expect("simulated files are small")
+}
+
+impl host::Disk for Disk {
+    fn read(&self, path: &Path) -> Option<Vec<u8>> {
+        self.state().cached.0.get(path).cloned()
+    }
+
+    fn write(&self, path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        let write = Change::Write(path.to_owned(), index(offset), bytes.to_vec());
+        self.change(path, index(offset) + bytes.len(), write)
+    }
+
+    fn set_len(&self, path: &Path, len: u64) -> io::Result<()> {
+        self.change(
+            path,
+            index(len),
+            Change::SetLen(path.to_owned(), index(len)),
+        )
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.change(from, 0, Change::Rename(from.to_owned(), to.to_owned()))
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        let mut state = self.state();
+        if state.is_failing {
+            return Err(io::Error::other("input/output error"));
+        }
+        state.synced = state.completed + state.changes.len();
+        state.syncs += 1;
+        Ok(())
+    }
+
+    fn finish(self: Arc<Self>) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        let (time, count) = {
+            let mut state = self.state();
+            (
+                state.sync_time * std::mem::take(&mut state.syncs),
+                state.synced,
+            )
+        };
+        Box::pin(async move {
+            if !time.is_zero() {
+                tokio::time::sleep(time).await;
+            }
+            self.state().complete(count);
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use host::Disk as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_power_failure_keeps_what_was_synced_and_any_beginning_of_the_rest() {
+        let (path, mut seen) = (Path::new("log"), BTreeSet::new());
+        for seed in 0..40 {
+            let disk = Arc::new(Disk::default());
+            disk.write(path, 0, b"a").unwrap();
+            disk.sync().unwrap();
+            Arc::clone(&disk).finish().await;
+            disk.write(path, 1, b"bc").unwrap();
+            disk.sync().unwrap();
+            assert!(disk.is_syncing());
+            disk.lose_power(&mut Rng::new(seed));
+            seen.insert(String::from_utf8(disk.read(path).unwrap()).unwrap());
+        }
+        assert_eq!(Vec::from_iter(seen), ["a", "ab", "abc"]);
+    }
+
+    #[test]
+    fn a_full_disk_only_takes_what_needs_no_space() {
+        let (disk, path) = (Disk::default(), Path::new("log"));
+        disk.write(path, 0, b"ab").unwrap();
+        disk.set_full(true);
+        assert!(disk.write(path, 1, b"c").is_ok());
+        assert!(disk.write(path, 2, b"c").is_err());
+        assert!(disk.set_len(Path::new("other"), 0).is_err());
+    }
+}

@@ -1,0 +1,180 @@
+//! Searches for faults that make a program fail, and shrinks them to those that matter.
+
+mod fault;
+mod trial;
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use std::{fmt, thread};
+
+use crate::run::panic_text;
+use crate::seeds::{self, SEED};
+pub use fault::{Fault, FaultKind};
+pub use trial::{Roster, Trial};
+
+/// The environment variable that selects some of a seed's faults, by their numbers.
+const FAULTS: &str = "RINGWRIGHT_FAULTS";
+
+/// A seed that fails, with no fault that it can do without.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The seed.
+    pub seed: u64,
+    /// The test's error or panic.
+    pub error: String,
+    /// The faults that are left.
+    pub faults: Vec<Fault>,
+    /// The latency of the network, and the time of a sync.
+    world: [Duration; 2],
+    /// The command that runs the test.
+    command: String,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seed, error, .. } = self;
+        let [latency, sync] = self.world.map(|it| it.as_millis());
+        writeln!(f, "seed {seed} fails: {error}")?;
+        let faults = match self.faults.len() {
+            0 => "without any fault".to_owned(),
+            1 => "after this fault:".to_owned(),
+            count => format!("after these {count} faults:"),
+        };
+        writeln!(
+            f,
+            "with a latency of {latency} ms and syncs of {sync} ms, {faults}"
+        )?;
+        for fault in &self.faults {
+            writeln!(f, "  {fault}")?;
+        }
+        let numbers: Vec<_> = self.faults.iter().map(|it| it.number.to_string()).collect();
+        write!(
+            f,
+            "replay: {SEED}={seed} {FAULTS}={} {}",
+            numbers.join(","),
+            self.command
+        )
+    }
+}
+
+impl Error for Failure {}
+
+/// Runs a test under the faults of many seeds, on all cores. `docs/SIMULATING.md` has an example.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Search {
+    seeds: Range<u64>,
+    kinds: Vec<FaultKind>,
+}
+
+impl Search {
+    /// Searches these seeds, or only the one in the environment variable `RINGWRIGHT_SEED`.
+    pub fn new(seeds: Range<u64>) -> Self {
+        let kinds = FaultKind::USUAL.to_vec();
+        Self { seeds, kinds }
+    }
+
+    /// Sets the kinds of faults. Default: [`FaultKind::USUAL`].
+    pub fn faults(mut self, kinds: &[FaultKind]) -> Self {
+        self.kinds = kinds.to_vec();
+        self
+    }
+
+    /// Runs `test` once for each seed. It builds a simulation, adds hosts with [`Trial::host`], calls [`Trial::run`], and checks what
+    /// happened.
+    ///
+    /// # Panics
+    /// Panics with the [`Failure`] of the lowest seed for which `test` returns an error, panics, or doesn't call [`Trial::run`].
+    pub fn run(&self, test: impl Fn(&mut Trial) -> ::turmoil::Result + Sync) {
+        if let Some(failure) = self.find(test) {
+            panic!("{failure}");
+        }
+    }
+
+    /// Like [`Search::run`], but returns the failure.
+    ///
+    /// # Panics
+    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` holds anything but decimal numbers.
+    pub fn find(&self, test: impl Fn(&mut Trial) -> ::turmoil::Result + Sync) -> Option<Failure> {
+        let command = seeds::test_command();
+        let mut foreign = BTreeMap::new();
+        if self.kinds.contains(&FaultKind::ForeignDisk) {
+            let mut earlier = Trial::new(u64::MAX, &[]);
+            // Only its disks matter. A test that fails without faults does so again below.
+            let _ = catch_unwind(AssertUnwindSafe(|| test(&mut earlier)));
+            foreign = earlier.disks();
+        }
+        let attempt = |seed, only| {
+            let mut trial = Trial::new(seed, &self.kinds);
+            (trial.only, trial.foreign) = (only, foreign.clone());
+            let error = match catch_unwind(AssertUnwindSafe(|| test(&mut trial))) {
+                Ok(Ok(())) if !trial.has_run => {
+                    "the test hasn't called `Trial::run`, so it had no faults".into()
+                }
+                Ok(result) => result.err()?.to_string(),
+                Err(panic) => panic_text(&*panic).to_owned(),
+            };
+            Some(Failure {
+                seed,
+                error,
+                faults: trial.faults,
+                world: [trial.latency, trial.sync_time],
+                command: command.clone(),
+            })
+        };
+        let first = match seeds::selected() {
+            Some(seed) => match selected_faults() {
+                None => attempt(seed, None),
+                only => return attempt(seed, only),
+            },
+            None => self.lowest(|seed| attempt(seed, None)),
+        };
+        first.map(|failure| shrink(failure, |seed, only| attempt(seed, Some(only))))
+    }
+
+    /// Returns the failure of the lowest seed, whatever the number of cores.
+    fn lowest(&self, attempt: impl Fn(u64) -> Option<Failure> + Sync) -> Option<Failure> {
+        let [next, end] = [self.seeds.start, self.seeds.end].map(AtomicU64::new);
+        let work = || {
+            let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+            let mut seeds = seeds.take_while(|seed| *seed < end.load(Ordering::Relaxed));
+            let failure = seeds.find_map(&attempt)?;
+            end.fetch_min(failure.seed, Ordering::Relaxed);
+            Some(failure)
+        };
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        thread::scope(|scope| {
+            let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+            let found = workers
+                .into_iter()
+                .filter_map(|it| it.join().expect("attempts catch panics"));
+            found.min_by_key(|failure| failure.seed)
+        })
+    }
+}
+
+fn selected_faults() -> Option<Vec<usize>> {
+    let list = std::env::var(FAULTS).ok()?;
+    let numbers = list.split_terminator(',').map(str::parse);
+    let numbers = numbers.collect::<Result<_, _>>();
+    Some(numbers.unwrap_or_else(|_| panic!("{FAULTS}={list}: not decimal numbers with commas")))
+}
+
+/// Leaves out one fault after the other, as long as the test still fails.
+fn shrink(mut failure: Failure, attempt: impl Fn(u64, Vec<usize>) -> Option<Failure>) -> Failure {
+    loop {
+        let before: Vec<usize> = failure.faults.iter().map(|it| it.number).collect();
+        for &spared in &before {
+            let rest = failure.faults.iter().map(|it| it.number);
+            let rest = rest.filter(|it| *it != spared).collect();
+            failure = attempt(failure.seed, rest).unwrap_or(failure);
+        }
+        if failure.faults.len() == before.len() {
+            return failure;
+        }
+    }
+}

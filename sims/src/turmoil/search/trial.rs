@@ -1,0 +1,340 @@
+//! One run of a search: its world, its hosts and its faults.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ::turmoil::{Builder, Sim};
+
+use super::fault::{Fault, FaultKind};
+use crate::rng::Rng;
+use crate::turmoil::disk::Files;
+use crate::turmoil::hosts::Hosts;
+
+/// The time before the first fault, the time in which faults begin, and the time after the last one has ended.
+const WARM_UP: Duration = Duration::from_secs(2);
+const STORM: Duration = Duration::from_secs(12);
+const CALM: Duration = Duration::from_secs(10);
+
+/// One-way latencies and times of a sync in ms, of which each seed draws one; and the longest times of faults.
+const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
+const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
+const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
+
+const SLOW_SYNC: Duration = Duration::from_secs(2);
+/// The bytes per second of a narrow link.
+const NARROW: u32 = 250_000;
+const RESIZE_TIME: Duration = Duration::from_secs(24);
+
+/// The hosts that the operator has listed as the cluster's members, for a program to read at its start.
+#[derive(Clone, Debug, Default)]
+pub struct Roster(Rc<RefCell<Vec<String>>>);
+
+impl Roster {
+    /// Returns their names, in the order in which the hosts were added. Only [`FaultKind::Resize`] changes them.
+    #[must_use]
+    pub fn names(&self) -> Vec<String> {
+        self.0.borrow().clone()
+    }
+}
+
+/// One run of a test in a [`Search`](crate::Search): its world, its hosts and its faults.
+#[derive(Debug)]
+pub struct Trial {
+    seed: u64,
+    pub(super) latency: Duration,
+    pub(super) sync_time: Duration,
+    /// The kinds of this seed, which leaves some out altogether (Groce and others, "Swarm Testing").
+    kinds: Vec<FaultKind>,
+    /// The numbers of the faults to apply; `None` for all.
+    pub(super) only: Option<Vec<usize>>,
+    /// The disks of another installation, by host.
+    pub(super) foreign: BTreeMap<String, Files>,
+    pub(super) faults: Vec<Fault>,
+    pub(super) has_run: bool,
+    spared: Vec<String>,
+    hosts: Hosts,
+    names: Vec<String>,
+    roster: Roster,
+    rng: Rng,
+}
+
+impl Trial {
+    pub(super) fn new(seed: u64, kinds: &[FaultKind]) -> Self {
+        let mut rng = Rng::new(seed);
+        let hosts = Hosts::new(rng.bits());
+        hosts.set_clock_error(*rng.pick(&[0, 100, 10_000]));
+        let count = if kinds.is_empty() { 0 } else { rng.range(1, 5) };
+        let kinds: Vec<_> = (0..count).map(|_| *rng.pick(kinds)).collect();
+        if kinds.contains(&FaultKind::SecondProcess) {
+            hosts.prepare_second_processes();
+        }
+        Self {
+            seed,
+            kinds,
+            latency: Duration::from_millis(*rng.pick(&LATENCIES)),
+            sync_time: Duration::from_millis(*rng.pick(&SYNC_TIMES)),
+            only: None,
+            foreign: BTreeMap::new(),
+            faults: Vec::new(),
+            has_run: false,
+            spared: Vec::new(),
+            hosts,
+            names: Vec::new(),
+            roster: Roster::default(),
+            rng,
+        }
+    }
+
+    /// Returns the seed, for the test's own random choices.
+    #[must_use]
+    pub fn seed(&self) -> u64 {
+        self.seed
+    }
+
+    /// Returns turmoil's builder, with this seed and its latency of 1 to 150 ms in each direction.
+    #[must_use]
+    pub fn builder(&self) -> Builder {
+        let mut builder = Builder::new();
+        builder
+            .rng_seed(self.seed)
+            .simulation_duration(Duration::from_mins(10))
+            .min_message_latency(self.latency)
+            .max_message_latency(self.latency * 5 / 4)
+            .udp_capacity(1024)
+            .tcp_capacity(1024);
+        builder
+    }
+
+    /// Adds a host that suffers faults, in place of [`Sim::host`]; see [`Hosts::add`]. Its syncs take up to 0.6 s, by the seed.
+    pub fn host<'a, F: Future<Output = ::turmoil::Result> + 'static>(
+        &mut self,
+        sim: &mut Sim<'a>,
+        name: &str,
+        software: impl Fn() -> F + 'a,
+    ) {
+        self.hosts.add(sim, name, software);
+        self.hosts.disk(name).set_sync_time(self.sync_time);
+        self.names.push(name.to_owned());
+        self.roster.0.borrow_mut().push(name.to_owned());
+    }
+
+    /// Returns the list of members, which a program needs only to be tried under [`FaultKind::Resize`].
+    #[must_use]
+    pub fn roster(&self) -> Roster {
+        self.roster.clone()
+    }
+
+    /// Returns a majority of the hosts that no fault has touched, or none. Half of the seeds spare one, which should go on serving
+    /// all the time. Call this after [`Trial::run`].
+    #[must_use]
+    pub fn spared(&self) -> &[String] {
+        &self.spared
+    }
+
+    /// Runs 2 s without faults, 12 s in which faults of up to 24 s begin, and 10 s after the last one; then until all of turmoil's
+    /// clients have ended.
+    ///
+    /// # Errors
+    /// Returns the first error of a host or a client.
+    pub fn run(&mut self, sim: &mut Sim<'_>) -> ::turmoil::Result {
+        let start = sim.elapsed() + WARM_UP;
+        self.has_run = true;
+        self.draw_faults(start);
+        // The end doesn't move when faults are left out.
+        let end = self.faults.iter().map(|it| it.time.end).max();
+        let only = self.only.as_ref();
+        self.faults
+            .retain(|it| only.is_none_or(|only| only.contains(&it.number)));
+        pass(sim, start)?;
+        let backups = self.disks();
+        let edges = self.faults.iter().flat_map(|it| it.edges(self.names.len()));
+        let mut edges: Vec<Duration> = edges.collect();
+        edges.sort_unstable();
+        edges.dedup();
+        for at in edges {
+            pass(sim, at)?;
+            self.change_hosts(sim, at);
+            self.change_disks(at, &backups);
+            self.change_links(sim, at);
+        }
+        pass(sim, end.unwrap_or(start) + CALM)?;
+        sim.run()
+    }
+
+    /// Returns what is on the hosts' disks now.
+    pub(super) fn disks(&self) -> BTreeMap<String, Files> {
+        let files = |name: &String| (name.clone(), self.hosts.disk(name).backup());
+        self.names.iter().map(files).collect()
+    }
+
+    fn draw_faults(&mut self, start: Duration) {
+        let Self {
+            rng, names, kinds, ..
+        } = self;
+        if names.is_empty() || kinds.is_empty() {
+            return;
+        }
+        let mut victims = names.clone();
+        if names.len() > 2 && kinds.iter().any(|it| !it.hits_all_hosts()) && rng.chance(500) {
+            kinds.retain(|it| !it.hits_all_hosts());
+            victims = (0..(names.len() - 1) / 2)
+                .map(|_| rng.pick(names).clone())
+                .collect();
+            self.spared = names
+                .iter()
+                .filter(|it| !victims.contains(it))
+                .cloned()
+                .collect();
+        }
+        let mut starts: Vec<_> = (0..rng.range(1, 8))
+            .map(|_| start + rng.duration(STORM))
+            .collect();
+        starts.sort_unstable();
+        for (number, start) in starts.into_iter().enumerate() {
+            let (kind, host) = (*rng.pick(kinds), rng.pick(&victims).clone());
+            let others = names.iter().filter(|it| **it != host || names.len() == 1);
+            let other = (*rng.pick(&others.collect::<Vec<_>>())).clone();
+            let longest = Duration::from_millis(*rng.pick(&LENGTHS));
+            let mut length = Duration::from_millis(1) + rng.duration(longest);
+            if kind == FaultKind::Resize {
+                if self.faults.iter().any(|it| it.kind == kind) {
+                    continue;
+                }
+                length = RESIZE_TIME;
+            }
+            self.faults.push(Fault {
+                number,
+                kind,
+                hosts: [host, other],
+                time: start..start + length,
+                seed: rng.bits(),
+            });
+        }
+    }
+
+    fn during(&self, at: Duration) -> impl Iterator<Item = &Fault> {
+        self.faults.iter().filter(move |it| it.time.contains(&at))
+    }
+
+    fn has(&self, at: Duration, name: &str, kinds: &[FaultKind]) -> bool {
+        self.during(at)
+            .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
+    }
+
+    /// Makes the hosts what the faults that last at `at` add up to.
+    fn change_hosts(&self, sim: &mut Sim<'_>, at: Duration) {
+        use FaultKind as K;
+        let count = self.names.len();
+        let is_small = self
+            .during(at)
+            .any(|it| it.kind == K::Resize && at < it.middle());
+        let listed = if is_small { Fault::kept(count) } else { count };
+        self.roster.0.replace(self.names[..listed].to_vec());
+        for (place, name) in self.names.iter().enumerate() {
+            let is_off = |at| {
+                let restarts = |it: &Fault| {
+                    it.restarts(place, count)
+                        .iter()
+                        .any(|off: &Range<_>| off.contains(&at))
+                };
+                self.has(at, name, K::OFF)
+                    || self
+                        .during(at)
+                        .any(|it| it.kind == K::Blackout || it.kind == K::Resize && restarts(it))
+            };
+            match (is_off(just_before(at)), is_off(at)) {
+                (false, true) => sim.crash(&**name),
+                (true, false) => sim.bounce(&**name),
+                _ => {}
+            }
+            let system = self.hosts.system(name);
+            let is_starved = self
+                .during(at)
+                .any(|it| it.hosts[0] == *name && it.starves(at));
+            system.set_paused(is_starved || self.has(at, name, &[K::Pause, K::Stall]));
+            system.conditions.send_modify(|it| {
+                it.rate = self.has(at, name, &[K::NarrowLink]).then_some(NARROW);
+                it.filters_pings = self.has(at, name, &[K::FilteredPings]);
+                it.is_started_twice = self.has(at, name, &[K::SecondProcess]);
+            });
+        }
+    }
+
+    fn change_disks(&self, at: Duration, backups: &BTreeMap<String, Files>) {
+        use FaultKind as K;
+        for name in &self.names {
+            let disk = self.hosts.disk(name);
+            for fault in self
+                .during(at)
+                .filter(|it| it.time.start == at && it.hosts[0] == *name)
+            {
+                match fault.kind {
+                    K::FlippedBit => disk.flip_bit(&mut Rng::new(fault.seed)),
+                    K::LostEnd => disk.lose_end(&mut Rng::new(fault.seed)),
+                    K::OldBackup => disk.restore(backups[name].clone()),
+                    K::ForeignDisk => {
+                        disk.restore(self.foreign.get(name).cloned().unwrap_or_default());
+                    }
+                    _ => {}
+                }
+            }
+            disk.set_full(self.has(at, name, &[K::FullDisk]));
+            disk.set_failing(self.has(at, name, &[K::FailingDisk]));
+            let is_slow = self.has(at, name, &[K::SlowDisk]);
+            disk.set_sync_time(if is_slow { SLOW_SYNC } else { self.sync_time });
+        }
+    }
+
+    fn change_links(&self, sim: &Sim<'_>, at: Duration) {
+        use FaultKind as K;
+        let is_cut = |at, from: &String, to: &String| {
+            let is_pair = |it: &Fault| it.hosts.contains(from) && it.hosts.contains(to);
+            self.has(at, from, &[K::Cut, K::Mute])
+                || self.has(at, to, &[K::Cut, K::Deaf])
+                || self
+                    .during(at)
+                    .any(|it| it.kind == K::CutFromOne && is_pair(it))
+        };
+        for (place, one) in self.names.iter().enumerate() {
+            for other in &self.names[..place] {
+                let link = |at| {
+                    let is_held = [one, other].iter().any(|it| self.has(at, it, &[K::Stall]));
+                    (is_held, is_cut(at, one, other), is_cut(at, other, one))
+                };
+                if link(at) != link(just_before(at)) {
+                    set_link(sim, one, other, link(at));
+                }
+            }
+        }
+    }
+}
+
+fn just_before(at: Duration) -> Duration {
+    at.saturating_sub(Duration::from_nanos(1))
+}
+
+/// Sets whether a link holds its packets, is cut from `one` to `other`, and is cut back.
+fn set_link(sim: &Sim<'_>, one: &str, other: &str, (is_held, there, back): (bool, bool, bool)) {
+    sim.release(one, other);
+    sim.repair(one, other);
+    if there {
+        sim.partition_oneway(one, other);
+    }
+    if back {
+        sim.partition_oneway(other, one);
+    }
+    // turmoil can't hold a link that is cut in one direction.
+    if is_held && !there && !back {
+        sim.hold(one, other);
+    }
+}
+
+fn pass(sim: &mut Sim<'_>, until: Duration) -> ::turmoil::Result {
+    while sim.elapsed() < until {
+        sim.step()?;
+    }
+    Ok(())
+}

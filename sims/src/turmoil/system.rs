@@ -1,0 +1,316 @@
+//! The operating system of a simulated machine, below the production code: sockets, processor, clock and disk. Whoever owns the network
+//! takes what it sends, and hands it what arrives.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use ringwright::host::{self, Endpoint, QUOTED_LEN, Report};
+use tokio::sync::watch;
+
+use super::disk::Disk;
+use crate::rng::Rng;
+
+/// The longest IP packet that an interface sends.
+const MTU: u32 = 1500;
+/// Bytes that wait in a socket before more are dropped.
+const BUFFER: usize = 4 << 20;
+/// The time of day at which simulations begin.
+const EPOCH: Duration = Duration::from_secs(1_700_000_000);
+
+/// Something that the network has to know.
+#[derive(Debug)]
+pub(super) enum Outgoing {
+    /// A socket was bound to this address, or closed.
+    Socket { address: SocketAddr, is_open: bool },
+    /// A datagram; from port 0, a ping.
+    Packet {
+        from: SocketAddr,
+        to: SocketAddr,
+        bytes: Vec<u8>,
+    },
+}
+
+/// The result of [`System::deliver`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Delivery {
+    Queued,
+    Full,
+    Closed,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    datagrams: VecDeque<(SocketAddr, Vec<u8>)>,
+    bytes: usize,
+    reports: VecDeque<Report>,
+    reader: Option<Waker>,
+}
+
+impl Queue {
+    fn wake(&mut self) {
+        if let Some(reader) = self.reader.take() {
+            reader.wake();
+        }
+    }
+}
+
+#[derive(Debug)]
+struct State {
+    sockets: BTreeMap<SocketAddr, Queue>,
+    outgoing: Vec<Outgoing>,
+    /// The task that waits for `outgoing`.
+    network: Option<Waker>,
+    /// The tasks that wait while the process is paused; `None` while it runs.
+    paused: Option<Vec<Waker>>,
+    has_panicked: bool,
+    rng: Rng,
+}
+
+impl State {
+    fn tell(&mut self, outgoing: Outgoing) {
+        self.outgoing.push(outgoing);
+        if let Some(network) = self.network.take() {
+            network.wake();
+        }
+    }
+}
+
+/// What a search changes on a machine while it runs.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Conditions {
+    /// The bytes per second that its link carries, if it is narrow.
+    pub(super) rate: Option<u32>,
+    pub(super) filters_pings: bool,
+    /// Its program's next process has started, and the last one hasn't ended yet.
+    pub(super) is_started_twice: bool,
+}
+
+/// A handle to a machine's system, which outlives its processes.
+#[derive(Clone, Debug)]
+pub(super) struct System {
+    state: Arc<Mutex<State>>,
+    pub(super) disk: Arc<Disk>,
+    pub(super) conditions: watch::Sender<Conditions>,
+    /// The only address that sockets may have; `None` for any.
+    address: Option<IpAddr>,
+    clock_error: i32,
+}
+
+impl System {
+    /// Creates a machine whose clock is wrong by up to `clock_error` parts per million.
+    pub(super) fn new(address: Option<IpAddr>, clock_error: u32, seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let most = i64::from(clock_error);
+        let drawn = rng.range(0, 2 * most.unsigned_abs()).cast_signed() - most;
+        let state = State {
+            sockets: BTreeMap::new(),
+            outgoing: Vec::new(),
+            network: None,
+            paused: None,
+            has_panicked: false,
+            rng,
+        };
+        Self {
+            state: Arc::new(Mutex::new(state)),
+            disk: Arc::default(),
+            conditions: watch::Sender::default(),
+            address,
+            clock_error: i32::try_from(drawn).expect("the error is small"),
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Runs the nodes of the current runtime on this machine, while the result exists.
+    pub(super) fn install(&self) -> host::Installed {
+        host::install(Arc::new(self.clone()))
+    }
+
+    pub(super) fn take_outgoing(&self) -> Vec<Outgoing> {
+        std::mem::take(&mut self.state().outgoing)
+    }
+
+    /// Returns `Pending` until something is outgoing, or a task has panicked.
+    pub(super) fn poll_outgoing(&self, cx: &Context<'_>) -> Poll<()> {
+        let mut state = self.state();
+        if state.outgoing.is_empty() && !state.has_panicked {
+            state.network = Some(cx.waker().clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(())
+    }
+
+    /// Hands a datagram, or the answer to a ping, to the socket at `to`.
+    pub(super) fn deliver(&self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Delivery {
+        let mut state = self.state();
+        let Some(queue) = state.sockets.get_mut(&to) else {
+            return Delivery::Closed;
+        };
+        if queue.bytes + bytes.len() > BUFFER {
+            return Delivery::Full;
+        }
+        queue.bytes += bytes.len();
+        queue.datagrams.push_back((from, bytes.to_vec()));
+        queue.wake();
+        Delivery::Queued
+    }
+
+    /// Tells the socket at `to` that the host `by` has refused a datagram that began with these bytes.
+    pub(super) fn refuse(&self, by: IpAddr, to: SocketAddr, datagram: &[u8]) {
+        let mut quoted = [0; QUOTED_LEN];
+        let len = datagram.len().min(QUOTED_LEN);
+        quoted[..len].copy_from_slice(&datagram[..len]);
+        self.report(to, Report::Refused(by, quoted));
+    }
+
+    fn report(&self, to: SocketAddr, report: Report) {
+        if let Some(queue) = self.state().sockets.get_mut(&to) {
+            queue.reports.push_back(report);
+            queue.wake();
+        }
+    }
+
+    pub(super) fn set_paused(&self, is_paused: bool) {
+        let mut state = self.state();
+        if is_paused {
+            state.paused.get_or_insert_default();
+        } else {
+            state
+                .paused
+                .take()
+                .into_iter()
+                .flatten()
+                .for_each(Waker::wake);
+        }
+    }
+
+    pub(super) fn has_panicked(&self) -> bool {
+        self.state().has_panicked
+    }
+
+    /// The process has ended, and the machine has lost its power.
+    pub(super) fn switch_off(&self) {
+        let mut state = self.state();
+        state.paused = None;
+        state.outgoing.clear();
+        self.disk.lose_power(&mut state.rng);
+    }
+}
+
+impl host::Host for System {
+    fn bind(&self, address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>> {
+        if self.address.is_some_and(|own| own != address.ip()) {
+            return Err(io::ErrorKind::AddrNotAvailable.into());
+        }
+        let mut state = self.state();
+        if state.sockets.contains_key(&address) {
+            return Err(io::ErrorKind::AddrInUse.into());
+        }
+        state.sockets.insert(address, Queue::default());
+        let is_open = true;
+        state.tell(Outgoing::Socket { address, is_open });
+        let system = self.clone();
+        Ok(Box::new(Socket {
+            system,
+            address,
+            may_fragment,
+        }))
+    }
+
+    fn disk(&self) -> Arc<dyn host::Disk> {
+        self.disk.clone()
+    }
+
+    fn random(&self) -> u64 {
+        self.state().rng.bits()
+    }
+
+    fn since_1970(&self) -> Duration {
+        EPOCH + ::turmoil::sim_elapsed().unwrap_or_default()
+    }
+
+    fn clock_error(&self) -> i32 {
+        self.clock_error
+    }
+
+    fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(waiting) = &mut self.state().paused else {
+            return Poll::Ready(());
+        };
+        if !waiting.iter().any(|known| known.will_wake(cx.waker())) {
+            waiting.push(cx.waker().clone());
+        }
+        Poll::Pending
+    }
+
+    fn on_panic(&self) {
+        let mut state = self.state();
+        state.has_panicked = true;
+        state.network.take().into_iter().for_each(Waker::wake);
+    }
+}
+
+#[derive(Debug)]
+struct Socket {
+    system: System,
+    address: SocketAddr,
+    may_fragment: bool,
+}
+
+impl Socket {
+    fn on_queue<T>(&self, act: impl FnOnce(&mut Queue) -> T) -> T {
+        let mut state = self.system.state();
+        act(state.sockets.get_mut(&self.address).expect("it is bound"))
+    }
+}
+
+impl Endpoint for Socket {
+    fn send(&self, to: SocketAddr, datagram: &[u8]) {
+        let headers = if to.is_ipv6() { 48 } else { 28 };
+        if !self.may_fragment && datagram.len() + headers > MTU as usize {
+            return self
+                .system
+                .report(self.address, Report::TooLong(to.ip(), MTU));
+        }
+        let (from, bytes) = (self.address, datagram.to_vec());
+        self.system
+            .state()
+            .tell(Outgoing::Packet { from, to, bytes });
+    }
+
+    fn receive(&self) -> Option<(SocketAddr, Vec<u8>)> {
+        self.on_queue(|queue| {
+            let datagram = queue.datagrams.pop_front()?;
+            queue.bytes -= datagram.1.len();
+            Some(datagram)
+        })
+    }
+
+    fn report(&self) -> Option<Report> {
+        self.on_queue(|queue| queue.reports.pop_front())
+    }
+
+    fn poll_ready(&self, cx: &mut Context<'_>) -> Poll<()> {
+        self.on_queue(|queue| {
+            if queue.datagrams.is_empty() && queue.reports.is_empty() {
+                queue.reader = Some(cx.waker().clone());
+                return Poll::Pending;
+            }
+            Poll::Ready(())
+        })
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        let (mut state, address, is_open) = (self.system.state(), self.address, false);
+        state.sockets.remove(&address);
+        state.tell(Outgoing::Socket { address, is_open });
+    }
+}

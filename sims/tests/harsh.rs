@@ -1,0 +1,43 @@
+//! Clusters in worlds drawn from seeds, in which a healthy majority has to go on serving.
+
+use ringwright_sims::run::{self, Passed};
+use ringwright_sims::schedule::Schedule;
+use ringwright_sims::{Step, Turmoil, World};
+
+fn harsh<W: World>(seed: u64, nodes: Option<u32>) -> Passed {
+    run::seed::<W>(Schedule::Harsh, seed, nodes).unwrap_or_else(|failure| panic!("{failure}"))
+}
+
+#[test]
+fn a_healthy_majority_goes_on_serving() {
+    for seed in 0..12 {
+        harsh::<Step>(seed, Some(3 + u32::from(seed % 3 == 0) * 2));
+    }
+}
+
+/// A restarted holder waits to start its address in place, and a new plan or membership drops that start.
+#[test]
+fn an_address_that_a_process_left_behind_runs_again() {
+    for seed in [0x230, 0xba0] {
+        harsh::<Step>(seed, None);
+    }
+}
+
+/// corosync starts in place of a node that one member has just given up, and declares that member failed in return.
+#[test]
+fn corosyncs_reply_in_kind_excludes_no_healthy_member() {
+    harsh::<Step>(0x1ad, None);
+}
+
+/// A deaf member declares all others failed, while the representative is silent because its commit token went to that member.
+#[test]
+fn a_deaf_member_has_no_other_excluded() {
+    for seed in [0x1121, 0x16c8] {
+        harsh::<Step>(seed, None);
+    }
+}
+
+#[test]
+fn a_seed_gives_one_run_of_the_production_loop() {
+    assert_eq!(harsh::<Turmoil>(1, Some(3)), harsh::<Turmoil>(1, Some(3)));
+}
