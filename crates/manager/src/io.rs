@@ -278,6 +278,11 @@ pub enum Event {
         /// Lowest and highest version among the members.
         range: (u32, u32),
     },
+    /// A member has come with the configuration of another installation, and gets that of this one.
+    Stranger {
+        /// The member.
+        node: NodeId,
+    },
     /// A member's message was dropped.
     Dropped {
         /// The member.
@@ -432,6 +437,11 @@ impl Event {
             Self::Features { range: (low, high) } => write!(
                 f,
                 "members run versions {low} to {high}; those below {high} get no resources"
+            ),
+            Self::Stranger { node } => write!(
+                f,
+                "node {} has the configuration of another installation: it is replaced, and kept there as cib.foreign.xml",
+                name(*node)
             ),
             Self::Dropped { from, why } => {
                 write!(f, "dropped a message from node {}: {why}", name(*from))

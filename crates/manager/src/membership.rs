@@ -111,6 +111,22 @@ fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     )
 }
 
+/// Returns the installation whose configuration counts: that of most members, then one that is running, then the later one.
+fn history(hellos: &BTreeMap<NodeId, Hello>) -> u64 {
+    let support = |history: &u64| {
+        let members = || hellos.values().filter(|hello| hello.history == *history);
+        (
+            members().count(),
+            members().any(|hello| hello.last_quorate_ring != 0),
+            *history,
+        )
+    };
+    let all = hellos.values().map(|hello| hello.history);
+    all.filter(|history| *history != 0)
+        .max_by_key(support)
+        .unwrap_or(0)
+}
+
 /// Time that a node which starts alone waits for other nodes before it changes anything. By then it has joined them, if it can. Longer
 /// timers lengthen it.
 const START: Duration = Duration::from_secs(10);
@@ -364,6 +380,7 @@ impl Manager {
         } = self.shared.base.version();
         let hello = Hello {
             view: view.id.clone(),
+            history: self.shared.base.history(),
             term: self.shared.base.term(),
             version: [admin_epoch, epoch, num_updates],
             last_quorate_ring: self.last_quorate_ring,
@@ -449,6 +466,8 @@ impl Manager {
         let Some(view) = &mut self.view else {
             return;
         };
+        let history = history(&view.hellos);
+        let rank = |hello: &Hello| (hello.history == history, rank(hello));
         let newest = view.hellos.values().map(rank).max();
         let mut owners = view
             .hellos
@@ -510,6 +529,7 @@ impl Manager {
         self.joined.clear();
         let dc = view.id.members.first().copied();
         let survivors = self.survivors(&view);
+        self.report_strangers(&view);
         let names = self.shared.names();
         for (node, hello) in &view.hellos {
             let mut status = hello.own.clone();
@@ -566,6 +586,17 @@ impl Manager {
             self.on_settled_message(from, message);
         }
         self.resend_changes();
+    }
+
+    fn report_strangers(&mut self, view: &View) {
+        let history = history(&view.hellos);
+        for (&node, _) in view
+            .hellos
+            .iter()
+            .filter(|(_, it)| ![0, history].contains(&it.history))
+        {
+            self.event(Event::Stranger { node });
+        }
     }
 
     /// Adds the listed nodes that no member has ever seen. Nodes on the ring that don't introduce themselves run no resources.

@@ -16,9 +16,9 @@ use crate::resource::Operation;
 use crate::{NodeId, RingId};
 
 /// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 6;
-/// The oldest version that this one can work with: earlier ones don't say how long their leases are.
-pub(super) const FEATURE_MIN: u32 = 6;
+pub const FEATURE: u32 = 7;
+/// The oldest version that this one can work with: earlier ones don't say which installation they belong to.
+pub(super) const FEATURE_MIN: u32 = 7;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -60,6 +60,7 @@ pub(super) struct LeaseTerms {
 pub(super) struct Hello {
     pub(super) view: ViewId,
     /// Used to order the members' states.
+    pub(super) history: u64,
     pub(super) term: u64,
     pub(super) version: [u64; 3],
     /// Ring of the member's last quorate membership; 0 after a restart.
@@ -182,6 +183,7 @@ impl Hello {
         // The version always comes first, so that a receiver that can't decode the rest knows why.
         w.u32(self.own.feature);
         self.view.encode(w);
+        w.u64(self.history);
         w.u64(self.term);
         self.version.iter().for_each(|part| w.u64(*part));
         w.u64(self.last_quorate_ring);
@@ -218,6 +220,7 @@ impl Hello {
         r.u32().filter(|feature| *feature >= FEATURE_MIN)?;
         Some(Self {
             view: ViewId::decode(r)?,
+            history: r.u64()?,
             term: r.u64()?,
             version: [r.u64()?, r.u64()?, r.u64()?],
             last_quorate_ring: r.u64()?,
@@ -445,6 +448,7 @@ mod tests {
             Message::Lease(TERMS),
             Message::Hello(Hello {
                 view: view.clone(),
+                history: 9,
                 term: 4,
                 version: [0, 12, 3],
                 last_quorate_ring: 4,

@@ -64,6 +64,7 @@ impl SharedState {
             epoch,
             num_updates,
         } = self.base.version();
+        w.u64(self.base.history());
         w.u64(self.base.term());
         w.u64(admin_epoch);
         w.u64(epoch);
@@ -95,7 +96,7 @@ impl SharedState {
     }
 
     pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let term = r.u64()?;
+        let (history, term) = (r.u64()?, r.u64()?);
         let version = CibVersion {
             admin_epoch: r.u64()?,
             epoch: r.u64()?,
@@ -104,7 +105,7 @@ impl SharedState {
         let base = StoredCib::parse("cib.xml", &r.text()?).ok()?;
         let nodes = r.list(|r| Some((NodeId(r.u32()?), NodeStatus::decode(r)?)))?;
         Some(Self {
-            base: base.stamped(term, version),
+            base: base.stamped(term, version).in_history(history),
             nodes: nodes.into_iter().collect(),
             possible_holders: PossibleHolders::decode(r)?,
             lease: r.millis()?,
@@ -458,7 +459,13 @@ impl SharedState {
         };
         let is_known = |id: &str| self.base.agent_of(id).is_some();
         let old: BTreeSet<String> = self.ran.iter().filter(|id| is_known(id)).cloned().collect();
-        self.base = new.stamped(self.base.term(), next.max(new.version()));
+        let history = match self.base.history() {
+            0 => self.now << 24 | fnv(text.as_bytes()) >> 40 | 1,
+            history => history,
+        };
+        self.base = new
+            .stamped(self.base.term(), next.max(new.version()))
+            .in_history(history);
         for node in self.nodes.values_mut() {
             node.forget_missing_agents(&self.base);
         }

@@ -65,6 +65,7 @@ impl CibVersion {
     serde(into = "String", try_from = "String")
 )]
 pub struct StoredCib {
+    history: u64,
     term: u64,
     version: CibVersion,
     text: Arc<str>,
@@ -87,7 +88,8 @@ pub struct ConfigMark {
 
 impl PartialEq for StoredCib {
     fn eq(&self, other: &Self) -> bool {
-        (self.term, self.version, &self.text) == (other.term, other.version, &other.text)
+        (self.history, self.term, self.version, &self.text)
+            == (other.history, other.term, other.version, &other.text)
     }
 }
 
@@ -140,6 +142,7 @@ impl StoredCib {
         cib.status = ringwright_placement::cib::Status::default();
         let text = text.trim_end();
         Ok(Self {
+            history: 0,
             term: 0,
             version: CibVersion::from_cib(&cib),
             text: text.into(),
@@ -158,6 +161,18 @@ impl StoredCib {
             version,
             ..self.clone()
         }
+    }
+
+    /// Returns the same configuration as a part of this history.
+    #[must_use]
+    pub fn in_history(self, history: u64) -> Self {
+        Self { history, ..self }
+    }
+
+    /// The identity of the installation, which it gets with its first change, or with the first agreement on a file; 0 before that.
+    #[must_use]
+    pub fn history(&self) -> u64 {
+        self.history
     }
 
     /// Sequence number of the quorate ring whose members last agreed on this configuration; 0 if none did.
@@ -268,10 +283,13 @@ impl StoredCib {
             num_updates,
         } = self.version;
         let text = self.text.trim_end();
-        let line = format!(
+        let mut line = format!(
             "{text}\n<!-- ringwright: ring {:x}, version {admin_epoch}.{epoch}.{num_updates}",
             self.term
         );
+        if self.history != 0 {
+            line = format!("{line}, history {:x}", self.history);
+        }
         let digest = fnv(line.as_bytes());
         format!("{line}, digest {digest:016x} -->\n")
     }
@@ -289,6 +307,7 @@ impl StoredCib {
         let (text, facts) = line
             .rsplit_once("\n<!-- ringwright: ring ")
             .ok_or(Damaged::NoSeal)?;
+        let facts = facts.split(", history ").next().unwrap_or(facts);
         let (term, version) = facts.split_once(", version ").ok_or(Damaged::NoSeal)?;
         let term = u64::from_str_radix(term, 16).map_err(|_| Damaged::NoSeal)?;
         let mut numbers = version.split('.').map(|number| number.parse().ok());
@@ -299,7 +318,26 @@ impl StoredCib {
             num_updates: number()?,
         };
         let base = Self::parse(file, text).map_err(Damaged::Cib)?;
-        Ok(base.stamped(term, version))
+        Ok(base
+            .stamped(term, version)
+            .in_history(Self::history_in(stored)))
+    }
+
+    /// Returns the [history](StoredCib::history) in the output of [`StoredCib::encode`], without reading the document; 0 if there is none.
+    #[must_use]
+    pub fn history_in(stored: &str) -> u64 {
+        let history = || {
+            stored
+                .lines()
+                .next_back()?
+                .split_once(", history ")?
+                .1
+                .split(',')
+                .next()
+        };
+        history()
+            .and_then(|it| u64::from_str_radix(it, 16).ok())
+            .unwrap_or(0)
     }
 
     /// Sort key for comparing configurations. The digest only breaks ties.
@@ -322,7 +360,14 @@ impl StoredCib {
     pub(super) fn agreed(&self, ring: u64) -> Self {
         let next = self.term.saturating_add(1);
         let term = if ring < self.term { next } else { ring };
-        self.stamped(term, self.version)
+        // The same file, put on several nodes by hand, begins the same history.
+        let is_first = self.history == 0 && self.version.configured() != (0, 0);
+        let history = if is_first {
+            self.digest >> 40 | 1
+        } else {
+            self.history
+        };
+        self.stamped(term, self.version).in_history(history)
     }
 }
 
@@ -348,7 +393,7 @@ mod tests {
         let text = EMPTY.replace("epoch=\"0\" num", "epoch=\"12\" num");
         let base = StoredCib::parse("cib.xml", &text).unwrap();
         let version = base.version();
-        base.stamped(0x1f, version)
+        base.stamped(0x1f, version).in_history(0xabc)
     }
 
     #[test]

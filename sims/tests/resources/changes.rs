@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::manager::{Change, ChangeError};
+use ringwright_node::manager::{Change, ChangeError, CibVersion, Event, StoredCib};
 use ringwright_sims::Step;
 use ringwright_sims::script::Store;
 
@@ -191,6 +191,40 @@ fn a_node_that_starts_takes_the_newest_configuration() {
     assert_eq!(c.manager(3).shared(), c.manager(1).shared());
     let stored = c.world().executor(3).base.as_ref().unwrap();
     assert_eq!(stored.version().epoch, version.epoch);
+}
+
+#[test]
+fn a_configuration_of_another_installation_replaces_nothing() {
+    // Neither its term, nor its version, nor its age counts; not even against a single member.
+    for (history, absent) in [(0, None), (1, None), (u64::MAX, None), (u64::MAX, Some(2))] {
+        let mut c = settled(3);
+        c.change(1, configuration(&[], ADDRESS)).unwrap();
+        let own = c.world().executor(1).base.clone().unwrap();
+        let version = CibVersion {
+            epoch: 99,
+            ..CibVersion::default()
+        };
+        c.crash(3);
+        c.executor(3).base = Some(
+            StoredCib::default()
+                .stamped(1 << 40, version)
+                .in_history(history),
+        );
+        if let Some(absent) = absent {
+            c.crash(absent);
+        }
+        start(&mut c, 3);
+        c.pass(Duration::from_secs(10));
+        for node in [1, 3] {
+            let base = c.world().executor(node).base.clone().unwrap();
+            assert_eq!((base.history(), base.text()), (own.history(), own.text()));
+        }
+        let is_named = c
+            .world()
+            .resource_events(3)
+            .any(|it| *it == Event::Stranger { node: n(3) });
+        assert_eq!(is_named, history != 0);
+    }
 }
 
 #[test]

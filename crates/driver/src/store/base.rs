@@ -12,6 +12,7 @@ use crate::private_files;
 
 const CURRENT: &str = "cib.xml";
 const PREVIOUS: &str = "cib.previous.xml";
+const FOREIGN: &str = "cib.foreign.xml";
 
 /// Loads the current configuration; if it is damaged, renames it and loads the previous one.
 pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
@@ -52,9 +53,14 @@ pub(super) fn restrict(directory: &Path) {
     }
 }
 
-/// Makes a configuration the current one; the current one becomes the previous one.
+/// Makes a configuration the current one; the current one becomes the previous one. One of another installation is kept for good.
 pub(super) fn save(directory: &Path, base: &StoredCib) -> io::Result<()> {
     let current = directory.join(CURRENT);
+    let text = files::read(&current)?.unwrap_or_default();
+    let history = StoredCib::history_in(&String::from_utf8_lossy(&text));
+    if ![0, base.history()].contains(&history) {
+        files::keep_copy(&current, &directory.join(FOREIGN))?;
+    }
     files::keep_copy(&current, &directory.join(PREVIOUS))?;
     replace(directory, &current, base.encode().as_bytes()).map(drop)
 }
@@ -81,6 +87,18 @@ mod tests {
         assert_eq!(load(path).unwrap(), Some(base(2)));
         fs::remove_file(path.join(CURRENT)).unwrap();
         assert_eq!(load(path).unwrap(), Some(base(1)));
+    }
+
+    #[test]
+    fn the_configuration_of_another_installation_is_kept_for_good() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path();
+        for (epoch, history) in [(0, 0), (1, 7), (2, 8), (3, 8), (4, 8)] {
+            save(path, &base(epoch).in_history(history)).unwrap();
+            assert_eq!(path.join(FOREIGN).exists(), history == 8);
+        }
+        let kept = fs::read_to_string(path.join(FOREIGN)).unwrap();
+        assert_eq!(kept, base(1).in_history(7).encode());
     }
 
     #[test]

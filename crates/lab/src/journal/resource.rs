@@ -142,6 +142,7 @@ fn severity(event: &Event) -> Severity {
         | Event::Fenced { .. }
         | Event::FenceFailed { .. }
         | Event::Features { .. }
+        | Event::Stranger { .. }
         | Event::Dropped { .. } => Severity::Warning,
         _ => Severity::Plain,
     }
