@@ -20,6 +20,7 @@ mod production_loop;
 mod quorum_device;
 mod random;
 mod reload;
+mod replicas;
 mod resources;
 mod scenarios;
 mod slow;

@@ -45,8 +45,8 @@ async fn clerk(me: u32, issued: Notes, is_mended: bool) -> turmoil::Result {
     loop {
         let node = start(me).await?;
         let mut counter = node.replica("invoices", Counter::default());
-        if is_mended {
-            counter = counter.store("/data");
+        if !is_mended {
+            counter = counter.in_memory();
         }
         if let Ok(counter) = counter.await {
             loop {

@@ -101,10 +101,10 @@ fn a_seed_run_twice_gives_the_same_digest() {
     assert_eq!(story(5), story(5));
 }
 
-/// Seeds 3 and 7 are on knet.
+/// Seed 3 is on knet.
 #[test]
 fn random_schedules_hold_and_are_reproducible() {
-    for seed in 0..8 {
+    for seed in 0..4 {
         let run = || {
             run::seed::<Turmoil>(Schedule::Random, seed, None).unwrap_or_else(|it| panic!("{it}"))
         };

@@ -82,12 +82,14 @@ const TASKS: [(&str, &str); 21] = [
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 23] = [
+const LONG: [&str; 25] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..5000 --engine turmoil",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..6000 --schedule harsh --except 0xa7e,0xd66,0x10d7,0x114d,0x1450,0x146e,0x1486,0x14cd,0x1598",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule harsh --engine turmoil",
+    "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-replica --test schedules",
+    "env RINGWRIGHT_SCHEDULES=5000 cargo test --profile sim -p ringwright-sims --test simulations under_all_faults",
     "cargo test --profile sim -p ringwright-sims --test simulations -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_TROUBLES=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",

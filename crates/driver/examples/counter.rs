@@ -34,7 +34,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let peers: Result<Vec<IpAddr>, _> = peers.split(',').map(str::parse).collect();
     let node = Node::builder(me.parse()?).peers((1..).zip(peers?));
     let node = node.start().await?;
-    let counter = node.replica("hits", Counter::default()).await?;
+    let counter = node.replica("hits", Counter::default()).in_memory().await?;
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     while lines.next_line().await?.is_some() {
         match counter.apply(1).await {

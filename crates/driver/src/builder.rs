@@ -65,8 +65,8 @@ impl Builder {
         self
     }
 
-    /// Sets the directory for state that survives a restart: the ring sequence and the configuration of leaderships. Default: memory,
-    /// which is lost when all nodes are stopped.
+    /// Sets the directory for state that survives a restart: the ring sequence, the configuration of leaderships, and replicas.
+    /// Default: memory, which is lost when all nodes are stopped.
     #[must_use]
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
         self.directory = Some(directory.as_ref().to_owned());

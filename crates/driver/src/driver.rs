@@ -212,6 +212,8 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             outbox,
             feed: feed.source(),
             resources: resources::Handle::default(),
+            #[cfg(feature = "replica")]
+            directory: store.directory().map(Into::into),
             ended,
         };
         let driver = Self {

@@ -38,13 +38,98 @@ impl File {
         }
     }
 
+    #[cfg(feature = "replica")]
+    pub(crate) fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.read_exact_at(buffer, offset),
+            Self::Simulated(disk, path) => disk.read_at(path, offset, buffer),
+        }
+    }
+
+    #[cfg(feature = "replica")]
+    pub(crate) fn facts(&self) -> io::Result<Facts> {
+        let since_1970 = |time: io::Result<std::time::SystemTime>| {
+            time.ok()?.duration_since(std::time::UNIX_EPOCH).ok()
+        };
+        Ok(match self {
+            Self::Real(file) => {
+                let found = file.metadata()?;
+                // A new file may get the inode of one that was just removed.
+                let born = since_1970(found.created()).unwrap_or_default();
+                Facts {
+                    len: found.len(),
+                    identity: (found.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()),
+                    modified: since_1970(found.modified()),
+                }
+            }
+            Self::Simulated(disk, path) => Facts {
+                len: disk.len(path).unwrap_or(0),
+                identity: disk.origin() + 1,
+                modified: None,
+            },
+        })
+    }
+
     /// Returns false if the file was deleted, or replaced without being reopened.
     pub(crate) fn is_there(&self) -> bool {
         match self {
             Self::Real(file) => file.metadata().is_ok_and(|it| it.nlink() > 0),
-            Self::Simulated(disk, path) => disk.read(path).is_some(),
+            Self::Simulated(disk, path) => disk.len(path).is_some(),
         }
     }
+}
+
+/// What the file system says about a file.
+#[cfg(feature = "replica")]
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Facts {
+    pub(crate) len: u64,
+    /// A number that a copy of the file doesn't share.
+    pub(crate) identity: u64,
+    /// When it was last written, since 1970.
+    pub(crate) modified: Option<std::time::Duration>,
+}
+
+/// Keeps other processes out while it exists.
+#[cfg(feature = "replica")]
+pub(crate) type Lock = Arc<dyn Send + Sync>;
+
+/// Locks a file, which is created if necessary; `None` if it is locked already.
+#[cfg(feature = "replica")]
+pub(crate) fn lock(path: &Path) -> io::Result<Option<Lock>> {
+    if let Some(disk) = disk() {
+        return Ok(disk.lock(path).map(|lock| lock as Lock));
+    }
+    let file = private_files::open_or_create(path)?;
+    match file.try_lock() {
+        Ok(()) => Ok(Some(Arc::new(file))),
+        Err(fs::TryLockError::WouldBlock) => Ok(None),
+        Err(fs::TryLockError::Error(error)) => Err(with_path(path, &error)),
+    }
+}
+
+/// Frees the space of a file, if it exists.
+#[cfg(feature = "replica")]
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
+    match disk() {
+        Some(disk) => disk.len(path).map_or(Ok(()), |_| disk.set_len(path, 0)),
+        None => ignore_missing(fs::remove_file(path)).map_err(|error| with_path(path, &error)),
+    }
+}
+
+/// Gives a file that is synced its final name in the same directory, durably.
+#[cfg(feature = "replica")]
+pub(crate) fn publish(from: &Path, to: &Path) -> io::Result<()> {
+    let published = if let Some(disk) = disk() {
+        disk.rename(from, to).and_then(|()| disk.sync())
+    } else {
+        let directory = to
+            .parent()
+            .filter(|it| *it != Path::new(""))
+            .unwrap_or(Path::new("."));
+        fs::rename(from, to).and_then(|()| fs::File::open(directory)?.sync_all())
+    };
+    published.map_err(|error| with_path(to, &error))
 }
 
 fn disk() -> Option<Arc<dyn Disk>> {
@@ -118,7 +203,7 @@ pub(crate) fn set_aside(path: &Path) -> io::Result<PathBuf> {
     let extension = extension.map_or(String::new(), |end| format!(".{end}"));
     let name = |number| path.with_file_name(format!("{stem}.damaged-{number}{extension}"));
     let is_free = |path: &PathBuf| match &disk {
-        Some(disk) => disk.read(path).is_none(),
+        Some(disk) => disk.len(path).is_none(),
         None => fs::symlink_metadata(path).is_err(),
     };
     let free = (1..u32::MAX).map(name).find(is_free);

@@ -75,6 +75,18 @@ pub trait Disk: Debug + Send + Sync {
     /// Returns a file's content; `None` if it doesn't exist.
     fn read(&self, path: &Path) -> Option<Vec<u8>>;
 
+    /// Fills the buffer from a file at an offset in bytes.
+    fn read_at(&self, path: &Path, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
+
+    /// Returns a file's length in bytes; `None` if it doesn't exist.
+    fn len(&self, path: &Path) -> Option<u64>;
+
+    /// Returns a number that changes whenever an operator puts copies in the files' place.
+    fn origin(&self) -> u64;
+
+    /// Locks a file until the result is dropped; `None` if it is locked already.
+    fn lock(&self, path: &Path) -> Option<Arc<()>>;
+
     /// Writes to a file at an offset in bytes, and creates the file if necessary.
     fn write(&self, path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()>;
 

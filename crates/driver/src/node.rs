@@ -64,6 +64,8 @@ pub struct Node {
     pub(crate) outbox: Outbox,
     pub(crate) feed: Source,
     pub(crate) resources: resources::Handle,
+    #[cfg(feature = "replica")]
+    pub(crate) directory: Option<std::sync::Arc<std::path::Path>>,
     pub(crate) ended: watch::Receiver<Option<Ended>>,
 }
 

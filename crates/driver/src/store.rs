@@ -7,6 +7,7 @@ mod memory;
 mod number;
 
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
 pub use file::FileStore;
@@ -31,6 +32,11 @@ pub trait Store: Send + 'static {
     /// Ring sequences are saved ahead of their use while the node keeps running; only at its start does it wait for this. Saving is
     /// retried after an error. A node whose saved sequences are used up forms no ring until it succeeds.
     fn save(&mut self, stable: Stable) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Returns the directory in which the node's replicas are stored too. Default: none.
+    fn directory(&self) -> Option<&Path> {
+        None
+    }
 
     /// Returns the last saved resource configuration; `None` on the first start, or if no saved one is readable.
     fn load_base(&mut self) -> io::Result<Option<StoredCib>> {

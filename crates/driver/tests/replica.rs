@@ -128,16 +128,44 @@ async fn commands_fail_without_a_majority() {
     let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, 130 + id));
     let peers = || (1..=3).map(|id| (u32::from(id), address(id)));
     let node = Node::builder(1).peers(peers()).start().await.unwrap();
-    let replica = node.replica("list", List::default());
-    let replica = replica.timeout(Duration::from_millis(50)).await.unwrap();
-    assert_eq!(replica.apply(1).await, Err(ApplyError::Unavailable));
-    assert_eq!(
-        replica.read(|list| list.0.len()).await,
-        Err(ApplyError::Unavailable)
-    );
+    let open = || node.replica("list", List::default());
+    assert!(matches!(open().await, Err(OpenError::NoDirectory)));
+    let replica = open()
+        .in_memory()
+        .timeout(Duration::from_millis(50))
+        .await
+        .unwrap();
+    for error in [
+        replica.apply(1).await.unwrap_err(),
+        replica.read(|_| 0).await.unwrap_err(),
+    ] {
+        let is_named =
+            matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].into()));
+        assert!(is_named && error.to_string().ends_with("2, 3"), "{error}");
+    }
     assert_eq!(replica.peek(|list| list.0.len()).await, Ok(0));
-    let again = node.replica("list", List::default()).await;
+    let again = open().in_memory().await;
     assert!(again.unwrap_err().to_string().contains("already"));
+}
+
+#[tokio::test]
+async fn a_directory_serves_one_process_at_a_time() {
+    let directory = tempfile::tempdir().unwrap();
+    let (one, other) = (one_of_two(170, 1).await, one_of_two(180, 1).await);
+    let first = alone(&one, List::default(), directory.path())
+        .await
+        .unwrap();
+    first.apply(7).await.unwrap();
+    let second = alone(&other, List::default(), directory.path()).await;
+    assert!(matches!(second, Err(OpenError::Locked(_))));
+    drop(first);
+    let second = loop {
+        match alone(&other, List::default(), directory.path()).await {
+            Err(OpenError::Locked(_)) => {}
+            opened => break opened.unwrap(),
+        }
+    };
+    assert_eq!(read(&second).await, [7]);
 }
 
 /// Starts node `me` of two whose loopback addresses follow `base`.
@@ -196,7 +224,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
     let reader = replica.clone();
     let read = tokio::spawn(async move { reader.read(|it| it.text.as_bytes()[0]).await });
     assert!(read.await.unwrap_err().is_panic());
-    // More than a log holds before it is compacted.
+    // A young log is compacted after a few commands.
     for _ in 0..3 {
         replica.apply(value(Some(1), 1 << 20)).await.unwrap();
     }

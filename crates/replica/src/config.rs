@@ -7,29 +7,41 @@ use core::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     pub(crate) me: u32,
-    pub(crate) replicas: BTreeSet<u32>,
+    pub(crate) voters: BTreeSet<u32>,
     pub(crate) seed: u64,
     pub(crate) log_bytes: usize,
     pub(crate) lease: Duration,
+    pub(crate) buffer_bytes: usize,
+    pub(crate) part_bytes: usize,
+    pub(crate) version: u32,
+    pub(crate) is_volatile: bool,
+    pub(crate) has_own_store: bool,
+    pub(crate) commands: u64,
 }
 
 impl Config {
     /// Creates the settings of node `me`. `seed` is a random number, unique to this process.
     ///
-    /// `replicas` are the nodes of which a majority must store a command at the first start, the same on all members. After that, the
-    /// log decides: see [`Replica::change_replica`](crate::Replica::change_replica).
-    pub fn new(me: u32, replicas: impl IntoIterator<Item = u32>, seed: u64) -> Self {
+    /// `voters` are the nodes of which a majority must store a command at the first start, the same on all members. After that, the
+    /// log decides: see [`Replica::change_voter`](crate::Replica::change_voter).
+    pub fn new(me: u32, voters: impl IntoIterator<Item = u32>, seed: u64) -> Self {
         Self {
             me,
-            replicas: replicas.into_iter().collect(),
+            voters: voters.into_iter().collect(),
             seed,
-            log_bytes: 2 << 20,
+            log_bytes: 8 << 20,
             lease: Duration::from_millis(100),
+            buffer_bytes: 6 << 20,
+            part_bytes: 32 << 10,
+            version: 0,
+            is_volatile: false,
+            has_own_store: false,
+            commands: 0,
         }
     }
 
-    /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or the size of the last snapshot if that
-    /// is more. Commands that are sent together count 128 bytes more than their length. Default: 2 MiB.
+    /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or a fifth of the last snapshot if
+    /// that is more. Commands that are sent together count 128 bytes more than their length. Default: 8 MiB.
     #[must_use]
     pub fn with_log_bytes(mut self, bytes: usize) -> Self {
         self.log_bytes = bytes;
@@ -42,6 +54,52 @@ impl Config {
     #[must_use]
     pub fn with_lease(mut self, lease: Duration) -> Self {
         self.lease = lease;
+        self
+    }
+
+    /// Sets how many bytes of entries may wait for the disk, and as many again behind those. A replica whose disk falls further behind
+    /// drops committed entries, and fetches them later. Default: 6 MiB.
+    #[must_use]
+    pub fn with_buffer_bytes(mut self, bytes: usize) -> Self {
+        self.buffer_bytes = bytes;
+        self
+    }
+
+    /// Sets how many bytes a replica fetches at a time while commands arrive; otherwise it is up to eight times as many. Default: 32 KiB.
+    #[must_use]
+    pub fn with_part_bytes(mut self, bytes: usize) -> Self {
+        self.part_bytes = bytes.max(1);
+        self
+    }
+
+    /// Sets the version of the state's type. A replica prefers snapshots that are no newer, and only compares its digests with those
+    /// of the same version. Default: 0.
+    #[must_use]
+    pub fn with_version(mut self, version: u32) -> Self {
+        self.version = version;
+        self
+    }
+
+    /// Declares that logs are only in memory. If too few of them are left, all voters together go on from the most complete one,
+    /// without an operator's decision. Default: no.
+    #[must_use]
+    pub fn with_volatile_log(mut self, is_volatile: bool) -> Self {
+        self.is_volatile = is_volatile;
+        self
+    }
+
+    /// Declares that the state is stored by itself, so a snapshot is only written when another replica needs it. Default: no.
+    #[must_use]
+    pub fn with_own_store(mut self, has_own_store: bool) -> Self {
+        self.has_own_store = has_own_store;
+        self
+    }
+
+    /// Sets how many commands the initial state already has, as after a restore. At the first start, the state with the most becomes
+    /// that of all replicas. Default: 0.
+    #[must_use]
+    pub fn with_commands(mut self, commands: u64) -> Self {
+        self.commands = commands;
         self
     }
 }

@@ -1,64 +1,38 @@
-//! The state of a term: its vote, what each member has stored, and the pending read barrier.
+//! The state of a term: what each member has stored, the entries that aren't in the log yet, and the pending read barrier.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use crate::log::Term;
-use crate::message::Proposal;
-
-/// The vote on a proposed term. No member appends an entry before a majority has promised to follow no earlier term: otherwise the most
-/// complete log might not be the one with the latest term.
-#[derive(Debug)]
-pub(crate) struct Ballot {
-    pub(crate) proposal: Proposal,
-    /// True once this member has sent its promise.
-    pub(crate) is_promised: bool,
-    /// The replicas that have promised, and whether their logs were initialized.
-    promises: BTreeMap<u32, bool>,
-}
-
-impl Ballot {
-    pub(crate) fn new(proposal: Proposal) -> Self {
-        Self {
-            proposal,
-            is_promised: false,
-            promises: BTreeMap::new(),
-        }
-    }
-
-    /// Records a member's promise. Returns true if the term may begin.
-    pub(crate) fn on_promised(&mut self, from: u32, initialized: bool) -> bool {
-        let replicas = self.proposal.replicas.len();
-        if self.proposal.replicas.contains(&from) {
-            self.promises.insert(from, initialized);
-        }
-        let witnesses = self
-            .promises
-            .values()
-            .filter(|initialized| **initialized)
-            .count();
-        witnesses > replicas / 2 || self.proposal.needs_all && self.promises.len() == replicas
-    }
-}
+use crate::log::{Entry, Position, Term};
 
 /// A term that this member follows.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Following {
     pub(crate) term: Term,
-    /// Index of the term's first entry.
+    pub(crate) proposer: u32,
+    /// Index of the term's first entry, and of the one that names the latest voters.
     pub(crate) first: u64,
+    pub(crate) voters_index: u64,
+    /// True once this member's log is known to be a beginning of the term's log.
+    pub(crate) is_matched: bool,
     /// Index up to which each member has stored the log.
     stored: BTreeMap<u32, u64>,
-    /// Index up to which a majority has: of the replicas at that time, which may have changed since.
+    /// Index up to which a majority has: of the voters at that time, which may have changed since.
     pub(crate) majority: u64,
+    /// Index up to which all holders of leases have too.
+    pub(crate) committed: u64,
     /// Index up to which this member has stored the log, has reported it, and has received its own report.
     pub(crate) saved: u64,
     pub(crate) reported: u64,
     pub(crate) delivered: u64,
     pub(crate) barrier: Option<ReadBarrier>,
-    /// Entry of the replicas that this member has proposed to change.
+    /// Entry of the voters that this member has proposed to change.
     pub(crate) proposed: u64,
+    /// The command at which each member has last panicked.
+    pub(crate) panicked: BTreeMap<u32, u64>,
+    /// The command whose panic this member has reported.
+    pub(crate) reported_panic: u64,
 }
 
 /// A question to all members, whose answers confirm the term before reads are answered.
@@ -74,18 +48,19 @@ pub(crate) struct ReadBarrier {
 }
 
 impl Following {
-    pub(crate) fn new(term: Term, first: u64) -> Self {
+    pub(crate) fn new(term: Term, first: u64, proposer: u32) -> Self {
         Self {
             term,
+            proposer,
             first,
-            stored: BTreeMap::new(),
-            majority: 0,
-            saved: 0,
-            reported: 0,
-            delivered: 0,
-            barrier: None,
-            proposed: 0,
+            voters_index: first,
+            ..Self::default()
         }
+    }
+
+    /// Returns true once a majority has stored the term's first entry. All members see that at the same point of the order.
+    pub(crate) fn is_established(&self) -> bool {
+        self.majority >= self.first
     }
 
     pub(crate) fn stored_by(&self, node: u32) -> u64 {
@@ -93,48 +68,67 @@ impl Following {
     }
 
     /// Records up to which index a member has stored the log.
-    pub(crate) fn on_stored(&mut self, from: u32, index: u64, replicas: &BTreeSet<u32>) {
+    pub(crate) fn on_stored(&mut self, from: u32, index: u64, voters: &BTreeSet<u32>) {
         self.stored.insert(from, index);
-        let mut indices: Vec<u64> = replicas.iter().map(|node| self.stored_by(*node)).collect();
-        indices.sort_unstable_by(|one, other| other.cmp(one));
-        let majority = indices.get(replicas.len() / 2).copied();
-        self.majority = self.majority.max(majority.unwrap_or(0));
+        let indices = || voters.iter().map(|node| self.stored_by(*node));
+        let has_majority =
+            |index: &u64| indices().filter(|it| it >= index).count() > voters.len() / 2;
+        self.majority = indices().filter(has_majority).fold(self.majority, u64::max);
+    }
+}
+
+/// The latest entries of the term, until the log takes them: at once, unless it lacks earlier ones or its disk is too far behind.
+#[derive(Debug, Default)]
+pub(crate) struct Tail {
+    /// The position before the first of them.
+    before: Position,
+    entries: VecDeque<Entry>,
+    pub(crate) bytes: usize,
+}
+
+impl Tail {
+    pub(crate) fn before(&self) -> Position {
+        self.before
+    }
+
+    /// Returns the position of the term's latest entry.
+    pub(crate) fn end(&self) -> Position {
+        Position {
+            term: self.entries.back().map_or(self.before.term, |it| it.term),
+            index: self.before.index + self.entries.len() as u64,
+        }
+    }
+
+    /// A term begins after this position. The entries stay if they end there.
+    pub(crate) fn resume(&mut self, last: Position) {
+        if self.end() != last {
+            *self = Self {
+                before: last,
+                ..Self::default()
+            };
+        }
+    }
+
+    pub(crate) fn push(&mut self, entry: Entry) {
+        self.bytes += entry.size();
+        self.entries.push_back(entry);
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<Entry> {
+        let entry = self.entries.pop_front()?;
+        self.bytes -= entry.size();
+        (self.before.term, self.before.index) = (entry.term, self.before.index + 1);
+        Some(entry)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::Position;
 
     #[test]
-    fn a_majority_with_initialized_logs_may_begin_a_term() {
-        let ballot = |needs_all| {
-            Ballot::new(Proposal {
-                round: 1,
-                term: Term::default(),
-                last: Position::default(),
-                replicas: [1, 2, 3].into(),
-                needs_all,
-                from: 0,
-                base: None,
-                entries: Vec::new(),
-            })
-        };
-        let mut some = ballot(false);
-        assert!(!some.on_promised(1, true));
-        // Its disk was new: it doesn't know what was committed.
-        assert!(!some.on_promised(2, false));
-        assert!(!some.on_promised(4, true), "it isn't a replica");
-        assert!(some.on_promised(3, true));
-        let mut all = ballot(true);
-        assert!(!all.on_promised(1, false) && !all.on_promised(2, false));
-        assert!(all.on_promised(3, false));
-    }
-
-    #[test]
-    fn the_majority_index_follows_the_replicas() {
-        let mut following = Following::new(Term::default(), 5);
+    fn the_majority_index_follows_the_voters() {
+        let mut following = Following::new(Term::default(), 5, 1);
         let mut on_stored = |from, index| {
             following.on_stored(from, index, &[1, 2, 3].into());
             following.majority

@@ -1,11 +1,11 @@
 //! Leases: which members may read their own copy without asking the others, and until when.
 //!
 //! A member requests a lease with a read barrier, which all members deliver at the same point of the order. Until the lease expires, no
-//! member commits a command that the holder hasn't stored, and no term begins without the holder. So its copy has everything that any
+//! member commits a command that the holder hasn't stored, and no term begins unless the holder has given it up. So its copy has everything that any
 //! client was answered, unless some of its stored entries aren't committed yet (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases",
 //! 2014).
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 /// The leases that a member has granted, and its own.
@@ -50,19 +50,15 @@ impl Leases {
         now + self.length / 2 > self.own
     }
 
-    /// Returns the other members that hold a lease.
+    /// Returns the other nodes that hold a lease.
     pub(crate) fn holders(&mut self, now: Duration) -> impl Iterator<Item = u32> {
         self.granted.retain(|_, end| *end > now);
         self.granted.keys().copied()
     }
 
-    /// Returns when the last lease of a node outside `members` expires.
-    pub(crate) fn expiry_outside(&self, members: &BTreeSet<u32>) -> Option<Duration> {
-        let absent = self
-            .granted
-            .iter()
-            .filter(|(node, _)| !members.contains(node));
-        absent.map(|(_, end)| *end).max()
+    /// A node has ended its lease.
+    pub(crate) fn revoke(&mut self, node: u32) {
+        self.granted.remove(&node);
     }
 
     /// Returns when the next lease expires.

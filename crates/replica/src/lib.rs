@@ -3,16 +3,18 @@
 //! A command is committed once a majority of the replicas has stored it. A minority's uncommitted entries are discarded when it rejoins.
 //!
 //! ```text
-//!           members change               all have sent a hello           a majority has promised
+//!           members change              a majority has sent hellos       a majority has promised
 //! Detached ────────────────► Discovering ─────────────────────► Voting ─────────────────────────► Following: commands are committed
 //!   ▲                                                                                                │       once a majority stores them
 //!   └──────────────────────────────────── the ring breaks ───────────────────────────────────────────┘
 //! ```
 //!
-//! The member with the most complete [log](Log) proposes a *term*, and its log with it. Once a majority has promised to follow no
-//! earlier term, all members adopt that log. From then on, all members append the same commands, because the ring delivers them in one
-//! order, and report what they have stored. These are the terms of Raft (Ongaro and Ousterhout, "In Search of an Understandable
-//! Consensus Algorithm", 2014), with the ring in the leader's place.
+//! The member with the most complete [log](Log) proposes a *term*, and the end of its log with it. Once a majority has promised to
+//! follow no earlier term, all members append the same commands to that log, because the ring delivers them in one order, and report
+//! what they have stored. A member whose log is behind fetches the rest meanwhile. These are the terms of Raft (Ongaro and Ousterhout,
+//! "In Search of an Understandable Consensus Algorithm", 2014), with the ring in the leader's place.
+//!
+//! A log that may have lost something is no witness until it is repaired: see [`Trust`].
 #![no_std]
 #![cfg_attr(doctest, doc = include_str!("../README.md"))]
 
@@ -22,30 +24,41 @@ extern crate std;
 
 mod batch;
 mod config;
+mod election;
 mod following;
 mod lease;
 mod log;
 mod message;
-mod reads;
+mod output;
 mod replica;
 mod sessions;
-mod terms;
 
 use alloc::vec::Vec;
 
 pub use config::Config;
-pub use log::{Log, Record};
-pub use replica::{Damaged, Output, Replica};
+pub use election::Obstacle;
+pub use log::{File, Log, Record, Trust};
+pub use output::{Culprit, Output, Part, Stranger};
+pub use replica::{Compaction, Replica, Status};
 
-/// State that is the same on every replica.
+/// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {
     /// Applies a command and returns its reply. Both must depend only on the state and the command: not on a clock, randomness or the
-    /// node.
-    fn apply(&mut self, command: &[u8]) -> Vec<u8>;
+    /// node. `index` counts the commands from 1. A state that is stored by itself, and already has this command, returns `None`.
+    fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure>;
 
-    /// Returns the whole state; `None` if it can't be encoded, so that the log keeps its commands.
-    fn save(&self) -> Option<Vec<u8>>;
+    /// Returns a number that is the same for equal states, if that takes little time.
+    fn digest(&mut self) -> Option<u64> {
+        None
+    }
+}
 
-    /// Replaces the state by a saved one. Returns false if that can't be decoded, which may leave the state undefined.
-    fn load(&mut self, saved: &[u8]) -> bool;
+/// Why a command wasn't applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failure {
+    /// The program has a bug, which may have left the state half changed. If that happens on a majority of the voters, all replicas
+    /// skip the command. Otherwise this one waits in front of it.
+    Panicked,
+    /// The state is unchanged, and the command is tried again in a second.
+    Transient,
 }

@@ -4,27 +4,49 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::Batch;
+use crate::sessions::Sessions;
 
 /// The time between two changes of membership. Later terms are greater, and no two are equal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Term {
     pub(crate) number: u64,
-    /// A random number, in case two members begin a term with the same number. All terms of one history share its upper half.
+    /// A random number, in case two members begin a term with the same number.
     pub(crate) nonce: u64,
 }
 
-/// The bits of a nonce that identify the history.
-const HISTORY: u64 = u64::MAX << 32;
+/// The identity of all logs that go back to one first start.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct History {
+    pub(crate) id: u64,
+    /// The last term that an operator has forced. It supersedes all logs with an earlier one.
+    pub(crate) forced: Term,
+}
 
 /// The position of an entry. A log whose last entry has a greater position is more complete. The default precedes the first entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Position {
     pub(crate) term: Term,
     pub(crate) index: u64,
+}
+
+/// Whether a log still has everything that its replica has acknowledged.
+///
+/// Only a sound log is a witness of what was committed. Any other becomes sound once it has stored the beginning of a term that sound
+/// logs have agreed on. Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Trust {
+    /// A part of it is lost.
+    Damaged,
+    /// It is new, or its disk was wiped.
+    #[default]
+    Blank,
+    /// Another program has written its file, which may be an old backup.
+    Copied,
+    /// It has everything.
+    Sound,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,36 +60,61 @@ impl Entry {
     pub(crate) fn size(&self) -> usize {
         let payload = match &self.kind {
             EntryKind::Commands(batch) => batch.payloads.len(),
-            EntryKind::Replicas(_) => 0,
+            EntryKind::Voters(_) | EntryKind::Skip(_) => 0,
         };
         128 + payload
+    }
+
+    fn voters(&self) -> Option<&BTreeSet<u32>> {
+        match &self.kind {
+            EntryKind::Voters(voters) => Some(voters),
+            EntryKind::Commands(_) | EntryKind::Skip(_) => None,
+        }
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum EntryKind {
     Commands(Batch),
-    /// These are the replicas from this entry on. Each term begins with one.
-    Replicas(BTreeSet<u32>),
+    /// These are the voters from this entry on. Each term begins with one.
+    Voters(BTreeSet<u32>),
+    /// The command with this index, in an earlier entry, isn't applied.
+    Skip(u64),
+}
+
+/// The bytes of a snapshot, which the caller keeps.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct File {
+    /// Their number.
+    pub len: u64,
+    /// Their checksum.
+    pub sum: u64,
+    /// The [version](crate::Config::with_version) of the state in them.
+    pub version: u32,
 }
 
 /// The state after an entry, which replaces all entries up to there.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Snapshot {
     pub(crate) last: Position,
-    pub(crate) replicas: BTreeSet<u32>,
-    pub(crate) state: Bytes,
+    pub(crate) voters: BTreeSet<u32>,
+    pub(crate) sessions: Sessions,
+    /// `None` if the state's own store has it.
+    pub(crate) file: Option<File>,
 }
 
 /// The stored part of a replica, from which it resumes after a restart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Log {
+    pub(crate) history: History,
     /// This replica follows no earlier term.
     pub(crate) promised: Term,
-    /// True once this replica has followed a term. An empty log may result from a lost disk, so it doesn't show what was committed.
-    pub(crate) initialized: bool,
-    pub(crate) base: Snapshot,
-    pub(crate) entries: VecDeque<Entry>,
+    pub(crate) trust: Trust,
+    /// `None` until the replica has its history's first state, or a later one. There are no entries without it.
+    pub(crate) base: Option<Snapshot>,
+    entries: VecDeque<Entry>,
+    /// The sum of the entries' sizes.
+    bytes: usize,
 }
 
 /// A change of a [`Log`]. Storing all records in order stores the log.
@@ -78,15 +125,11 @@ pub struct Record(pub(crate) Change);
 pub(crate) enum Change {
     /// Follow no earlier term than this one.
     Promise(Term),
-    /// Follow a term: keep the entries up to `from`, and append these.
-    Adopt {
-        term: Term,
-        from: u64,
-        base: Option<Snapshot>,
-        entries: Vec<Entry>,
-    },
-    Append(Vec<Entry>),
-    /// The whole log, compacted.
+    Trust(History, Trust),
+    /// Drop the entries after this index.
+    Truncate(u64),
+    Append(Entry),
+    /// The whole log.
     All(Box<Log>),
 }
 
@@ -96,180 +139,224 @@ impl Record {
     pub fn is_whole_log(&self) -> bool {
         matches!(self.0, Change::All(_))
     }
-
-    /// Encodes the record.
-    ///
-    /// # Panics
-    /// Never: memory is the only limit.
-    #[must_use]
-    pub fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("serialization to a vector never fails")
-    }
-
-    /// Decodes a record; `None` if it isn't one.
-    #[must_use]
-    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes).ok()
-    }
 }
 
 impl Log {
     /// Applies a stored record.
     pub fn replay(&mut self, record: Record) {
         match record.0 {
-            Change::Adopt {
-                term,
-                from,
-                base,
-                entries,
-            } => {
-                self.promised = term;
-                self.initialized = true;
-                if let Some(base) = base.filter(|base| base.last.index > self.base.last.index) {
-                    self.base = base;
-                    self.entries.clear();
-                }
-                // Entries covered by the snapshot are committed, so they are the same in all logs.
-                let covered = self.base.last.index;
-                self.entries.truncate(length(from.saturating_sub(covered)));
-                let known = length(covered.saturating_sub(from));
-                self.entries.extend(entries.into_iter().skip(known));
-            }
-            Change::Append(entries) => self.entries.extend(entries),
             Change::Promise(term) => self.promised = term,
+            Change::Trust(history, trust) => (self.history, self.trust) = (history, trust),
+            Change::Truncate(index) => {
+                let kept = length(index.saturating_sub(self.covered())).min(self.entries.len());
+                self.bytes -= self
+                    .entries
+                    .drain(kept..)
+                    .map(|it| it.size())
+                    .sum::<usize>();
+            }
+            Change::Append(entry) => {
+                self.bytes += entry.size();
+                self.entries.push_back(entry);
+            }
             Change::All(log) => *self = *log,
         }
     }
 
+    /// Lowers the trust in this log. Store [`Log::to_record`] before any other record.
+    pub fn doubt(&mut self, trust: Trust) {
+        self.trust = self.trust.min(trust);
+    }
+
+    /// Drops the snapshot and the entries, because the state is lost. Store [`Log::to_record`] before any other record.
+    pub fn lose_state(&mut self) {
+        self.rebase(None);
+        self.doubt(Trust::Damaged);
+    }
+
+    /// Drops the snapshot of an [empty](Log::is_empty) log, so that the state is the initial one. Store [`Log::to_record`] before any other
+    /// record.
+    pub fn forget_snapshot(&mut self) {
+        if self.is_empty() {
+            self.rebase(None);
+        }
+    }
+
+    /// Returns a record that replaces all before it.
+    #[must_use]
+    pub fn to_record(&self) -> Record {
+        Record(Change::All(Box::new(self.clone())))
+    }
+
+    /// Returns the snapshot's file, which the state is to be loaded from, and the number of commands in the snapshot; `None` if the
+    /// state is the initial one. Without a file, the state's own store must have at least these commands.
+    #[must_use]
+    pub fn snapshot(&self) -> Option<(Option<File>, u64)> {
+        let base = self.base.as_ref()?;
+        Some((base.file, base.sessions.commands))
+    }
+
+    /// Returns true if it has no entry, not even in a snapshot. Such a log may join any history.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.last().index == 0
+    }
+
+    pub(crate) fn file(&self) -> Option<File> {
+        self.base.as_ref()?.file
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns the index of the snapshot's last entry.
+    pub(crate) fn covered(&self) -> u64 {
+        self.base.as_ref().map_or(0, |base| base.last.index)
+    }
+
     /// Returns the last entry's position.
     pub(crate) fn last(&self) -> Position {
-        match self.entries.back() {
-            Some(entry) => Position {
-                term: entry.term,
-                index: self.base.last.index + self.entries.len() as u64,
-            },
-            None => self.base.last,
+        let index = self.covered() + self.entries.len() as u64;
+        self.position(index).unwrap_or_default()
+    }
+
+    /// Returns the position of an entry, or of the snapshot's last one.
+    pub(crate) fn position(&self, index: u64) -> Option<Position> {
+        let base = self.base.as_ref()?.last;
+        let term = self.entry(index).map(|entry| entry.term);
+        let term = term.or((index == base.index).then_some(base.term))?;
+        Some(Position { term, index })
+    }
+
+    pub(crate) fn contains(&self, position: Position) -> bool {
+        self.position(position.index) == Some(position)
+    }
+
+    /// Returns the last position of each term, from the snapshot's on.
+    pub(crate) fn ends(&self) -> Vec<Position> {
+        let mut ends: Vec<Position> = self.base.iter().map(|base| base.last).collect();
+        let mut at = 0;
+        while let Some(&Entry { term, .. }) = self.entries.get(at) {
+            at = self
+                .entries
+                .partition_point(|entry| entry.term <= term)
+                .max(at + 1);
+            ends.pop_if(|end| end.term == term);
+            let index = self.covered() + at as u64;
+            ends.push(Position { term, index });
         }
+        ends
     }
 
-    /// Returns the nonce of a term that continues this log.
-    pub(crate) fn nonce(&self, random: u64) -> u64 {
-        match self.last() {
-            Position { index: 0, .. } => random,
-            Position { term, .. } => term.nonce & HISTORY | random & !HISTORY,
-        }
-    }
-
-    /// Returns true if this log is empty, or began with the same first start as that term.
-    pub(crate) fn is_related_to(&self, term: Term) -> bool {
-        self.nonce(term.nonce) == term.nonce
-    }
-
-    /// Returns the latest replicas; `None` before the first term.
-    pub(crate) fn replicas(&self) -> Option<&BTreeSet<u32>> {
-        let base = Some(&self.base.replicas).filter(|_| self.base.last.index > 0);
-        latest(self.entries.iter()).or(base)
-    }
-
-    /// Returns all nodes that were replicas since the snapshot.
-    pub(crate) fn past_replicas(&self) -> BTreeSet<u32> {
-        let changes = self.entries.iter().filter_map(|entry| match &entry.kind {
-            EntryKind::Replicas(replicas) => Some(replicas),
-            EntryKind::Commands(_) => None,
+    /// Returns the last position that this log shares with one whose terms have these [ends](Self::ends), if it still knows it. All logs
+    /// have the same entries in a term, up to where they end.
+    pub(crate) fn shared(&self, others: &[Position]) -> Option<Position> {
+        let shared = self.ends().into_iter().filter_map(|own| {
+            let other = others.iter().find(|other| other.term == own.term)?;
+            Some(own.min(*other))
         });
-        let all = changes.chain([&self.base.replicas]);
+        shared.max().filter(|position| self.contains(*position))
+    }
+
+    /// Returns the latest voters; `None` before the first term.
+    pub(crate) fn voters(&self) -> Option<&BTreeSet<u32>> {
+        self.voters_at(self.last().index)
+            .filter(|_| !self.is_empty())
+    }
+
+    pub(crate) fn voters_at(&self, index: u64) -> Option<&BTreeSet<u32>> {
+        let before = self.entries.iter().take(length(index - self.covered()));
+        let base = self.base.as_ref().map(|base| &base.voters);
+        before.rev().find_map(Entry::voters).or(base)
+    }
+
+    /// Returns all nodes that were voters since the snapshot.
+    pub(crate) fn past_voters(&self) -> BTreeSet<u32> {
+        let changes = self.entries.iter().filter_map(Entry::voters);
+        let all = changes.chain(self.base.iter().map(|base| &base.voters));
         all.flatten().copied().collect()
     }
 
     /// Returns an entry that the snapshot doesn't cover.
     pub(crate) fn entry(&self, index: u64) -> Option<&Entry> {
-        let after = index.checked_sub(self.base.last.index + 1)?;
+        let after = index.checked_sub(self.covered() + 1)?;
         self.entries.get(length(after))
     }
 
-    /// Returns the entries after `index` that the snapshot doesn't cover.
-    pub(crate) fn after(&self, index: u64) -> Vec<Entry> {
-        let skipped = length(index.saturating_sub(self.base.last.index));
-        self.entries.iter().skip(skipped).cloned().collect()
+    /// Returns the entries after index `after` and up to `until` that the snapshot doesn't cover.
+    pub(crate) fn between(&self, after: u64, until: u64) -> impl Iterator<Item = &Entry> {
+        let place =
+            |index: u64| length(index.saturating_sub(self.covered())).min(self.entries.len());
+        self.entries.range(place(after)..place(until.max(after)))
     }
 
-    /// Replaces the entries up to `index` by a snapshot of the state.
-    pub(crate) fn compact(&mut self, index: u64, state: Bytes) {
-        if let Some(entry) = self.entry(index) {
-            let last = Position {
-                term: entry.term,
-                index,
-            };
-            let covered = length(index - self.base.last.index);
-            let replicas = latest(self.entries.range(..covered)).unwrap_or(&self.base.replicas);
-            self.base = Snapshot {
-                last,
-                replicas: replicas.clone(),
-                state,
-            };
-            self.entries.drain(..covered);
-        }
+    /// Replaces the snapshot. The entries after the new one stay if they follow from it.
+    pub(crate) fn rebase(&mut self, base: Option<Snapshot>) {
+        let last = base.as_ref().map(|base| base.last);
+        let dropped = match last.filter(|last| self.contains(*last)) {
+            Some(last) => length(last.index - self.covered()),
+            None => self.entries.len(),
+        };
+        self.bytes -= self
+            .entries
+            .drain(..dropped)
+            .map(|it| it.size())
+            .sum::<usize>();
+        self.base = base;
     }
 }
 
-/// Returns the replicas of the last configuration entry.
-fn latest<'a>(entries: impl DoubleEndedIterator<Item = &'a Entry>) -> Option<&'a BTreeSet<u32>> {
-    entries.rev().find_map(|entry| match &entry.kind {
-        EntryKind::Replicas(replicas) => Some(replicas),
-        EntryKind::Commands(_) => None,
-    })
-}
-
-/// Converts a number of entries to `usize`.
-fn length(entries: u64) -> usize {
-    usize::try_from(entries).unwrap_or(usize::MAX)
+/// Converts a number of entries or bytes to `usize`.
+pub(crate) fn length(count: u64) -> usize {
+    usize::try_from(count).unwrap_or(usize::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn entry(number: u64) -> Entry {
+    fn at(number: u64, index: u64) -> Position {
         let term = Term { number, nonce: 0 };
-        Entry {
-            term,
-            kind: EntryKind::Replicas([1, u32::try_from(number).unwrap()].into()),
+        Position { term, index }
+    }
+
+    fn snapshot(last: Position) -> Snapshot {
+        Snapshot {
+            last,
+            ..Snapshot::default()
         }
     }
 
-    fn adopt(number: u64, from: u64, base: Option<Snapshot>, entries: &[u64]) -> Record {
-        Record(Change::Adopt {
-            term: entry(number).term,
-            from,
-            base,
-            entries: entries.iter().copied().map(entry).collect(),
-        })
-    }
-
-    fn terms(log: &Log) -> Vec<u64> {
-        log.entries.iter().map(|entry| entry.term.number).collect()
+    /// Returns a log with one entry for each of these terms.
+    fn log(terms: &[u64]) -> Log {
+        let mut log = Log::default();
+        log.rebase(Some(Snapshot::default()));
+        for &number in terms {
+            let (term, kind) = (at(number, 0).term, EntryKind::Skip(0));
+            log.replay(Record(Change::Append(Entry { term, kind })));
+        }
+        log
     }
 
     #[test]
-    fn a_new_term_replaces_uncommitted_entries() {
-        let mut log = Log::default();
-        log.replay(adopt(1, 0, None, &[1, 1, 1]));
-        log.replay(adopt(2, 1, None, &[2, 2]));
-        assert_eq!(terms(&log), [1, 2, 2]);
-        log.compact(2, Bytes::from_static(&[7]));
-        assert_eq!((terms(&log), log.last().index), ([2].into(), 3));
-        assert_eq!(log.base.replicas, [1, 2].into());
-        // Meant for a member that is behind: here, the snapshot covers the first two.
-        log.replay(adopt(3, 0, None, &[1, 2, 2, 3]));
-        assert_eq!((terms(&log), log.last().index), ([2, 3].into(), 4));
-        let all = Record(Change::All(Box::new(log.clone())));
-        let read = Record::from_bytes(&all.to_bytes()).unwrap();
-        let mut other = Log::default();
-        other.replay(adopt(1, 0, None, &[1]));
-        other.replay(adopt(3, 2, Some(log.base.clone()), &[2, 3]));
-        assert_eq!(other, log);
-        other = Log::default();
-        other.replay(read);
-        assert_eq!(other, log);
+    fn logs_share_their_last_common_term_up_to_its_earlier_end() {
+        let mut own = log(&[1, 1, 2, 2, 2, 4]);
+        assert_eq!(own.ends(), [at(0, 0), at(1, 2), at(2, 5), at(4, 6)]);
+        assert_eq!(own.shared(&log(&[1, 1, 2, 3, 3]).ends()), Some(at(2, 3)));
+        assert_eq!(own.shared(&log(&[3]).ends()), Some(at(0, 0)));
+        assert_eq!(own.shared(&Log::default().ends()), None);
+        own.rebase(Some(snapshot(at(2, 4))));
+        assert_eq!(own.shared(&log(&[1, 1, 2]).ends()), None);
+        assert_eq!(own.shared(&log(&[1, 1, 2, 2, 3]).ends()), Some(at(2, 4)));
+    }
+
+    #[test]
+    fn a_snapshot_keeps_only_the_entries_that_follow_from_it() {
+        let mut own = log(&[1, 1, 2, 2]);
+        own.rebase(Some(snapshot(at(1, 2))));
+        assert_eq!((own.last(), own.bytes()), (at(2, 4), 256));
+        own.rebase(Some(snapshot(at(3, 3))));
+        assert_eq!((own.last(), own.bytes()), (at(3, 3), 0));
     }
 }

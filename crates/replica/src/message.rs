@@ -1,83 +1,152 @@
 //! Messages between the members.
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::Batch;
-use crate::log::{Entry, Position, Snapshot, Term};
+use crate::log::{Entry, File, History, Position, Snapshot, Term, Trust};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
     Hello(Hello),
     Proposal(Proposal),
-    Commands(Batch),
     /// The sender follows no earlier term than this one.
     Promised {
         term: Term,
-        initialized: bool,
+        is_witness: bool,
     },
+    /// The sender wants the members of its history, if it has one, to begin again with hellos.
+    Restart(Option<u64>, Reason),
+    /// Commands for the history with this id.
+    Commands(u64, Batch),
+    /// Only for those that follow this term.
+    During(Term, TermMessage),
+    /// A part of a snapshot for a member that has asked for it. The first one says what the snapshot is.
+    Part {
+        to: u32,
+        snapshot: Option<Box<Snapshot>>,
+        file: File,
+        offset: u64,
+        bytes: Bytes,
+    },
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum TermMessage {
     /// The sender has stored all entries up to this index.
-    Stored {
-        term: Term,
-        index: u64,
-    },
+    Stored(u64),
     /// A client of the sender wants to read everything that is committed now.
     Barrier {
-        term: Term,
         number: u64,
         /// True if the sender also requests a lease.
         lease: bool,
     },
     /// The sender has received that barrier of `node`, and still follows the term.
     BarrierAck {
-        term: Term,
         node: u32,
         number: u64,
     },
-    /// The sender proposes to replace the replicas of entry `after` by these.
-    Replicas {
-        term: Term,
+    /// The sender proposes to replace the voters of entry `after` by these.
+    Voters {
         after: u64,
-        replicas: BTreeSet<u32>,
+        voters: BTreeSet<u32>,
     },
+    /// The command with this index has panicked at the sender.
+    Panicked(u64),
+    Digests(Digests),
+    Fetch(Fetch),
+    /// The entries after a position, for a member that has asked for them.
+    Entries {
+        to: u32,
+        after: Position,
+        entries: Vec<Entry>,
+    },
+    /// The sender is making a snapshot for this member.
+    Wait(u32),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Reason {
+    /// The sender has waited too long for this term, or for a proposal. That counts unless the others have got further.
+    Timeout(Option<Term>),
+    /// The sender can't follow the present term.
+    LeftOut,
+    /// An operator has decided that these voters go on without a majority of the earlier ones.
+    Force(BTreeSet<u32>),
 }
 
 /// A member introduces itself.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
-    /// Increases with each change of membership. Only hellos of the same round are compared.
-    pub(crate) round: u64,
+    pub(crate) history: History,
     pub(crate) promised: Term,
     pub(crate) last: Position,
-    /// The commit index.
-    pub(crate) committed: u64,
-    pub(crate) initialized: bool,
-    /// The latest replicas known to the member. Before the first term, all members must name the same.
-    pub(crate) replicas: BTreeSet<u32>,
+    pub(crate) trust: Trust,
+    /// The latest voters known to the member. Before the first term, all members must name the same.
+    pub(crate) voters: BTreeSet<u32>,
+    /// The version of its state, and the number of commands in its initial one.
+    pub(crate) version: u32,
+    pub(crate) commands: u64,
+}
+
+impl Hello {
+    /// Returns the id of its history; `None` if its log is empty.
+    pub(crate) fn id(&self) -> Option<u64> {
+        (self.last.index > 0).then_some(self.history.id)
+    }
 }
 
 /// Proposes a term.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Proposal {
-    pub(crate) round: u64,
+    pub(crate) history: History,
     pub(crate) term: Term,
-    /// The sender's last entry.
+    /// The sender's last entry, which the term's entries follow. If it has none, the term founds a history.
     pub(crate) last: Position,
-    /// The replicas of which a majority must agree.
-    pub(crate) replicas: BTreeSet<u32>,
-    /// True if too few replicas know what was committed before, so that all must promise to follow.
+    pub(crate) voters: BTreeSet<u32>,
+    /// True if too few voters are witnesses, so that all must promise.
     pub(crate) needs_all: bool,
-    /// The sender's log after the entries that all members have.
-    pub(crate) from: u64,
-    pub(crate) base: Option<Snapshot>,
-    pub(crate) entries: Vec<Entry>,
+}
+
+/// Asks a member for what the sender's log lacks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Fetch {
+    pub(crate) donor: u32,
+    /// The last position of each term in the sender's log.
+    pub(crate) ends: Vec<Position>,
+    /// A snapshot before this index is of no use.
+    pub(crate) after: u64,
+    /// The sender has received the entries after this index.
+    pub(crate) until: u64,
+    /// The snapshot that it has begun to receive, and how many bytes it has.
+    pub(crate) begun: Option<(File, u64)>,
+    /// The number of bytes that it wants at a time.
+    pub(crate) bytes: usize,
+}
+
+/// What the sender's last commands have done.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Digests {
+    pub(crate) version: u32,
+    /// The index of the last command, the digests of the replies up to it, and that of the state after it.
+    pub(crate) index: u64,
+    pub(crate) replies: Vec<u16>,
+    pub(crate) state: Option<u64>,
 }
 
 impl Message {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).expect("serialization to a vector never fails")
+        let payload = match self {
+            Self::Commands(_, batch) => batch.payloads.len(),
+            Self::Part { bytes, .. } => bytes.len(),
+            _ => 0,
+        };
+        let encoded = postcard::to_extend(self, Vec::with_capacity(64 + payload));
+        encoded.expect("serialization to a vector never fails")
     }
 
     pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {

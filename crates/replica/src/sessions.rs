@@ -1,31 +1,46 @@
 //! Applies each command once, however often it was sent, and keeps its reply until the process has it.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::State;
 use crate::batch::Command;
+use crate::{Failure, State};
 
-/// The current process of each node.
+/// The number of skipped commands that are remembered.
+const SKIPPED_MAX: usize = 1024;
+
+/// What the commands so far have done besides changing the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Sessions(BTreeMap<u32, Session>);
+pub(crate) struct Sessions {
+    /// The current process of each node.
+    processes: BTreeMap<u32, Session>,
+    /// The index of the last command.
+    pub(crate) commands: u64,
+    /// The indices of the latest commands that were skipped.
+    skipped: BTreeSet<u64>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct Session {
     incarnation: u64,
     /// Number of the last command that was applied.
     last: u64,
-    /// Replies that the process may not have yet, in the order of their numbers.
-    answers: VecDeque<(u64, Vec<u8>)>,
+    /// Replies that the process may not have yet, in the order of their numbers; `None` for a command that was skipped.
+    answers: VecDeque<(u64, Option<Vec<u8>>)>,
 }
 
 impl Sessions {
-    /// Applies a command if it is the next one of its process. A process resends its commands until they are committed, beginning with
-    /// the first uncommitted one.
-    pub(crate) fn apply(&mut self, command: &Command, state: &mut impl State) {
-        let session = self.0.entry(command.node).or_default();
+    /// Applies a command if it is the next one of its process, and its index isn't among `skips`. Returns its reply if there is one. A
+    /// process resends its commands until they are committed, beginning with the first uncommitted one.
+    pub(crate) fn apply(
+        &mut self,
+        command: &Command,
+        skips: &BTreeSet<u64>,
+        state: &mut impl State,
+    ) -> Result<Option<&[u8]>, Failure> {
+        let session = self.processes.entry(command.node).or_default();
         if session.incarnation != command.incarnation && command.number == 1 {
             *session = Session {
                 incarnation: command.incarnation,
@@ -33,37 +48,58 @@ impl Sessions {
             };
         }
         if session.incarnation != command.incarnation || command.number != session.last + 1 {
-            return;
+            return Ok(None);
+        }
+        while session
+            .answers
+            .pop_front_if(|(oldest, _)| *oldest < command.awaited)
+            .is_some()
+        {}
+        if let Some(payload) = command.payload {
+            let index = self.commands + 1;
+            if skips.contains(&index) {
+                session.answers.push_back((command.number, None));
+                self.skipped.insert(index);
+                if self.skipped.len() > SKIPPED_MAX {
+                    self.skipped.pop_first();
+                }
+            } else if let Some(reply) = state.apply(index, payload)? {
+                session.answers.push_back((command.number, Some(reply)));
+            }
+            self.commands = index;
         }
         session.last = command.number;
-        while let Some((oldest, _)) = session.answers.front()
-            && *oldest < command.awaited
-        {
-            session.answers.pop_front();
-        }
-        if let Some(payload) = command.payload {
-            let answer = state.apply(payload);
-            session.answers.push_back((command.number, answer));
-        }
+        let answer = session.answers.back().filter(|it| it.0 == command.number);
+        Ok(answer.and_then(|it| it.1.as_deref()))
     }
 
-    /// Returns the reply to a process's command; `None` if it hasn't been applied, or was withdrawn.
-    pub(crate) fn answer(&self, node: u32, incarnation: u64, number: u64) -> Option<&Vec<u8>> {
-        let session = self
-            .0
+    /// Returns true if the command with this index was given to the state.
+    pub(crate) fn has_applied(&self, index: u64) -> bool {
+        let is_forgotten = self.skipped.len() == SKIPPED_MAX && self.skipped.first() > Some(&index);
+        index <= self.commands && !self.skipped.contains(&index) && !is_forgotten
+    }
+
+    fn session(&self, node: u32, incarnation: u64) -> Option<&Session> {
+        self.processes
             .get(&node)
-            .filter(|session| session.incarnation == incarnation)?;
-        let at = session.answers.binary_search_by_key(&number, |it| it.0);
-        Some(&session.answers[at.ok()?].1)
+            .filter(|it| it.incarnation == incarnation)
+    }
+
+    /// Returns the answer to a process's command; `None` if it hasn't been applied, or was withdrawn.
+    pub(crate) fn answer(
+        &self,
+        node: u32,
+        incarnation: u64,
+        number: u64,
+    ) -> Option<&Option<Vec<u8>>> {
+        let answers = &self.session(node, incarnation)?.answers;
+        let at = answers.binary_search_by_key(&number, |it| it.0);
+        Some(&answers[at.ok()?].1)
     }
 
     /// Returns the number of a process's last applied command.
     pub(crate) fn last(&self, node: u32, incarnation: u64) -> u64 {
-        let session = self
-            .0
-            .get(&node)
-            .filter(|session| session.incarnation == incarnation);
-        session.map_or(0, |session| session.last)
+        self.session(node, incarnation).map_or(0, |it| it.last)
     }
 }
 
@@ -73,16 +109,9 @@ mod tests {
     use alloc::vec;
 
     impl State for u8 {
-        fn apply(&mut self, command: &[u8]) -> Vec<u8> {
+        fn apply(&mut self, _: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
             *self += command[0];
-            vec![*self]
-        }
-        fn save(&self) -> Option<Vec<u8>> {
-            Some(vec![*self])
-        }
-        fn load(&mut self, saved: &[u8]) -> bool {
-            *self = saved[0];
-            true
+            Ok(Some(vec![*self]))
         }
     }
 
@@ -97,8 +126,10 @@ mod tests {
                 awaited,
                 payload: Some(&[1]),
             };
-            sessions.apply(&command, &mut sum);
-            (sum, sessions.0[&node].answers.len())
+            sessions
+                .apply(&command, &BTreeSet::new(), &mut sum)
+                .unwrap();
+            (sum, sessions.processes[&node].answers.len())
         };
         assert_eq!(apply(1, 5, 2, 1), (0, 0));
         assert_eq!(apply(1, 5, 1, 1), (1, 1));
@@ -110,7 +141,7 @@ mod tests {
         // The node's process has restarted.
         assert_eq!(apply(1, 6, 1, 1), (5, 1));
         assert_eq!(apply(1, 5, 4, 4), (5, 1));
-        assert_eq!(sessions.answer(1, 6, 1), Some(&vec![5]));
+        assert_eq!(sessions.answer(1, 6, 1), Some(&Some(vec![5])));
         assert_eq!(sessions.answer(1, 5, 3), None);
         assert_eq!((sessions.last(1, 6), sessions.last(3, 1)), (1, 0));
     }

@@ -20,7 +20,11 @@ struct Observed {
 }
 
 async fn run(me: NodeId, node: ringwright::Node, observed: Observed) {
-    let jobs = node.replica("jobs", Jobs::default()).await.unwrap();
+    let jobs = node
+        .replica("jobs", Jobs::default())
+        .in_memory()
+        .await
+        .unwrap();
     if me == NodeId(1) {
         for number in 0..JOBS {
             let job = format!("job {number}");

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright::host;
@@ -60,6 +60,9 @@ struct State {
     sync_time: Duration,
     is_full: bool,
     is_failing: bool,
+    /// The number of times that its files were replaced by copies.
+    origin: u64,
+    locks: BTreeMap<PathBuf, Weak<()>>,
 }
 
 impl State {
@@ -75,6 +78,7 @@ impl State {
     /// Forgets all changes that aren't durable.
     fn restart(&mut self) {
         self.changes.clear();
+        self.locks.clear();
         (self.synced, self.syncs) = (self.completed, 0);
         self.cached = self.durable.clone();
     }
@@ -110,6 +114,7 @@ impl Disk {
     pub fn restore(&self, files: Files) {
         let mut state = self.state();
         state.durable = files;
+        state.origin += 1;
         state.restart();
     }
 
@@ -124,6 +129,22 @@ impl Disk {
         self.damage(rng, Vec::truncate);
     }
 
+    /// Changes the bytes of a file, as a faulty disk does. Do this while the machine is off.
+    ///
+    /// # Panics
+    /// Panics if there is no such file.
+    pub fn corrupt(&self, path: impl AsRef<Path>, change: impl FnOnce(&mut Vec<u8>)) {
+        let mut state = self.state();
+        change(
+            state
+                .durable
+                .0
+                .get_mut(path.as_ref())
+                .expect("the file exists"),
+        );
+        state.restart();
+    }
+
     fn damage(&self, rng: &mut Rng, damage: impl FnOnce(&mut Vec<u8>, usize)) {
         let mut files = self.backup();
         if let Some(file) = files.0.values_mut().max_by_key(|file| file.len())
@@ -133,7 +154,9 @@ impl Disk {
             let reach = (2 << rng.below(u64::from((last + 1).ilog2()) + 1)).min(last as u64 + 1);
             damage(file, last - index(rng.below(reach)));
         }
-        self.restore(files);
+        let mut state = self.state();
+        state.durable = files;
+        state.restart();
     }
 
     /// Returns true while a sync is in progress.
@@ -179,6 +202,29 @@ fn index(number: u64) -> usize {
 impl host::Disk for Disk {
     fn read(&self, path: &Path) -> Option<Vec<u8>> {
         self.state().cached.0.get(path).cloned()
+    }
+
+    fn read_at(&self, path: &Path, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let state = self.state();
+        let file = state.cached.0.get(path).ok_or(io::ErrorKind::NotFound)?;
+        let part = file.get(index(offset)..index(offset) + buffer.len());
+        buffer.copy_from_slice(part.ok_or(io::ErrorKind::UnexpectedEof)?);
+        Ok(())
+    }
+
+    fn len(&self, path: &Path) -> Option<u64> {
+        Some(self.state().cached.0.get(path)?.len() as u64)
+    }
+
+    fn origin(&self) -> u64 {
+        self.state().origin
+    }
+
+    fn lock(&self, path: &Path) -> Option<Arc<()>> {
+        let (mut state, lock) = (self.state(), Arc::new(()));
+        let holder = state.locks.entry(path.to_owned()).or_default();
+        (holder.strong_count() == 0).then(|| *holder = Arc::downgrade(&lock))?;
+        Some(lock)
     }
 
     fn write(&self, path: &Path, offset: u64, bytes: &[u8]) -> io::Result<()> {

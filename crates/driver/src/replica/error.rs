@@ -1,10 +1,11 @@
 //! Errors of replicas.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use ringwright_replica::Damaged;
+use ringwright_replica::{Obstacle, Status};
 
 use crate::Refused;
 
@@ -14,51 +15,108 @@ use crate::Refused;
 pub enum OpenError {
     /// The node refuses it, for example because it already has a replica of that name.
     Refused(Refused),
-    /// The directory can't be read or written.
+    /// Neither the node nor the replica has a directory, and it wasn't asked to be [in memory](super::Replication::in_memory).
+    NoDirectory,
+    /// Another process, or another replica of this one, has locked this file.
+    Locked(PathBuf),
+    /// This directory or file can't be read or written.
     Store(PathBuf, io::Error),
-    /// The stored state can't be decoded as this type.
-    State(Damaged),
+    /// The stored state can't be loaded as this type.
+    State(io::Error),
     /// The initial state can't be encoded and decoded again: see [`State`](super::State).
     Unencodable,
+    /// A backup can't be restored, because the replica already has this log.
+    NotEmpty(PathBuf),
 }
 
 impl fmt::Display for OpenError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Refused(refused) => refused.fmt(f),
+            Self::NoDirectory => f.write_str("the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"),
+            Self::Locked(path) => write!(f, "{} is locked: the replica already runs, probably in another process", path.display()),
             Self::Store(path, error) => write!(f, "{}: {error}", path.display()),
-            Self::State(damaged) => damaged.fmt(f),
-            Self::Unencodable => {
-                f.write_str("the state's type cannot be encoded and decoded again")
-            }
+            Self::State(error) => error.fmt(f),
+            Self::Unencodable => f.write_str("the state's type cannot be encoded and decoded again"),
+            Self::NotEmpty(path) => write!(f, "a backup is only restored into an empty replica, but {} has commands", path.display()),
         }
     }
 }
 
 impl std::error::Error for OpenError {}
 
-/// Why a command or a read failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// What a replica was waiting for when a call timed out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Waiting {
+    /// The nodes, as in [`Status::awaited`].
+    pub nodes: BTreeSet<u32>,
+    /// Why no term could begin.
+    pub obstacle: Option<Obstacle>,
+}
+
+impl From<Status> for Waiting {
+    fn from(status: Status) -> Self {
+        Self {
+            nodes: status.awaited,
+            obstacle: status.obstacle,
+        }
+    }
+}
+
+/// Writes a clause for each part, after a semicolon.
+impl fmt::Display for Waiting {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(obstacle) = self.obstacle {
+            write!(f, "; {obstacle}")?;
+        }
+        match self.nodes.len() {
+            0 => Ok(()),
+            1 => write!(f, "; waiting for node {}", list(&self.nodes)),
+            _ => write!(f, "; waiting for nodes {}", list(&self.nodes)),
+        }
+    }
+}
+
+pub(super) fn list(nodes: &BTreeSet<u32>) -> String {
+    let nodes: Vec<_> = nodes.iter().map(u32::to_string).collect();
+    nodes.join(", ")
+}
+
+/// Why a call of a replica failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ApplyError {
-    /// No majority of the replicas is reachable. The command was not applied, and never will be.
-    Unavailable,
+    /// No majority of the voters serves. The command was not applied, and never will be.
+    Unavailable(Waiting),
     /// The reply timed out. The command may have been applied, or may be later.
-    Unknown,
+    Unknown(Waiting),
+    /// `apply` has panicked, and all replicas have skipped the command.
+    Panicked,
     /// The command can't be encoded and decoded again, and was not applied; or it was, and the same holds for its reply.
     Unreadable,
-    /// The replica has ended: its node has, `apply` panicked, or the log names another reason. The command may have been applied.
-    Ended,
+    /// The call makes no sense now, for this reason. Nothing was changed.
+    Refused(String),
+    /// The replica has ended, for this reason. The command may have been applied.
+    Ended(String),
 }
 
 impl fmt::Display for ApplyError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unavailable => "no majority of the replicas is reachable: nothing was changed",
-            Self::Unknown => "timeout: the command may have been applied, or may be later",
-            Self::Unreadable => "the command or its reply cannot be encoded",
-            Self::Ended => "the replica has ended",
-        })
+        match self {
+            Self::Unavailable(waiting) => write!(
+                f,
+                "no majority of the replicas is reachable: nothing was changed{waiting}"
+            ),
+            Self::Unknown(waiting) => write!(
+                f,
+                "timeout: the command may have been applied, or may be later{waiting}"
+            ),
+            Self::Panicked => f.write_str("the command has panicked, and was skipped"),
+            Self::Unreadable => f.write_str("the command or its reply cannot be encoded"),
+            Self::Refused(why) => f.write_str(why),
+            Self::Ended(why) => write!(f, "the replica has ended: {why}"),
+        }
     }
 }
 

@@ -1,52 +1,39 @@
 //! Replicated state, which is the same on every node and durable once acknowledged.
 
-mod disk;
+mod backup;
+mod codec;
 mod error;
+mod log;
+mod metrics;
+mod open;
 mod parts;
+mod snapshots;
+mod state;
 mod task;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::future::IntoFuture;
-use std::marker::PhantomData;
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+pub use ringwright_replica::{Culprit, Failure, Obstacle, Status, Trust};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::Node;
-pub use error::{ApplyError, OpenError};
-use task::{ReplicaRequest, Ticket};
+pub use error::{ApplyError, OpenError, Waiting};
+pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
+use task::{Channels, Request};
 
-/// Maximum number of concurrent commands of one process; further ones wait.
-const WAITING_MAX: usize = 4096;
-/// Default timeout of commands and reads. After the loss of a node, the ring recovers in less than a second.
+/// The commands of one process that may be under way, in KiB, of which each takes at least one. Further ones wait.
+const ROOM: u32 = 4096;
+/// Default timeout of commands and reads. After the loss of a node, a fast ring recovers in less than a second.
 const TIMEOUT: Duration = Duration::from_secs(5);
-
-/// State that is the same on every replica: a counter, a map, a queue.
-///
-/// To change commands or the state in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes
-/// support them. A node that can't decode a command stops its replica, and keeps its stored state.
-///
-/// Values are encoded with postcard, which doesn't name fields. serde's `flatten`, `untagged`, `tag` and `skip_serializing_if` don't work
-/// with it: such a command or initial state is refused, and such a later state isn't compacted.
-pub trait State: Serialize + DeserializeOwned + Send + 'static {
-    /// A change.
-    type Command: Serialize + DeserializeOwned + Send;
-    /// The reply to a change.
-    type Reply: Serialize + DeserializeOwned + Send;
-
-    /// Applies a command. The result must depend only on the state and the command: not on a clock, randomness or the node.
-    ///
-    /// A panic ends all replicas, and again after each restart, until the program is corrected. Return errors in the reply instead.
-    fn apply(&mut self, command: Self::Command) -> Self::Reply;
-}
 
 /// Settings of a replica: see [`Node::replica`]. Await it to start the replica.
 #[must_use]
@@ -57,6 +44,8 @@ pub struct Replication<S> {
     state: S,
     among: Option<BTreeSet<u32>>,
     directory: Option<PathBuf>,
+    in_memory: bool,
+    backup: Option<PathBuf>,
     timeout: Duration,
 }
 
@@ -80,39 +69,55 @@ impl Node {
     /// }
     ///
     /// # async fn run(node: ringwright::Node) -> Result<(), Box<dyn std::error::Error>> {
-    /// let counter = node.replica("hits", Counter::default()).store("/var/lib/app").await?;
+    /// let counter = node.replica("hits", Counter::default()).await?;  // stored in the node's directory
     /// let now = counter.apply(1).await?;                   // answered once a majority has stored it
     /// let seen = counter.read(|it| it.total).await?;       // has every command acknowledged before, on any node
     /// # Ok(())
     /// # }
     /// ```
     ///
-    /// `state` is the initial state, the same on all nodes. `docs/REPLICAS.md` describes the guarantees and their cost.
-    pub fn replica<S: State>(&self, name: &str, state: S) -> Replication<S> {
+    /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters at the cluster's first start, when one node's becomes that
+    /// of all. `docs/REPLICAS.md` describes the guarantees and their cost.
+    pub fn replica<S: Machine>(&self, name: &str, state: S) -> Replication<S> {
         Replication {
             node: self.clone(),
             name: name.to_owned(),
             state,
             among: None,
-            directory: None,
+            directory: self.directory.as_deref().map(Path::to_owned),
+            in_memory: false,
+            backup: None,
             timeout: TIMEOUT,
         }
     }
 }
 
-impl<S: State> Replication<S> {
-    /// Sets the nodes that store the state at the first start; a command is committed once a majority of them has stored it. Must be the
-    /// same on all nodes. Default: the nodelist. Exclude nodes that don't run this program, such as those that run corosync. Later,
+impl<S: Machine> Replication<S> {
+    /// Sets the *voters* at the first start: a command is committed once a majority of them has stored it. Must be the same on all
+    /// nodes. Default: the nodelist. Exclude nodes that don't run this program, such as those that run corosync. Later,
     /// [`Replica::add`] and [`Replica::remove`] change them.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.among = Some(nodes.into_iter().collect());
         self
     }
 
-    /// Stores the state in this directory. Default: memory. Then committed commands are lost if a majority of the nodes stops at the same
-    /// time, and a restarted node only votes again with a majority of nodes that kept running, or with all nodes.
+    /// Stores the replica in this directory. Default: the node's, from [`Builder::store`](crate::Builder::store).
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
-        self.directory = Some(directory.as_ref().to_owned());
+        (self.directory, self.in_memory) = (Some(directory.as_ref().to_owned()), false);
+        self
+    }
+
+    /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time, and
+    /// after that it takes all voters to go on.
+    pub fn in_memory(mut self) -> Self {
+        (self.directory, self.in_memory) = (None, true);
+        self
+    }
+
+    /// Takes the initial state from a [backup](Replica::backup). Do this on one node, at the first start of a cluster whose replicas are
+    /// all empty. A node that joins a running cluster gets that one's state instead.
+    pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
+        self.backup = Some(backup.as_ref().to_owned());
         self
     }
 
@@ -121,79 +126,137 @@ impl<S: State> Replication<S> {
         self.timeout = timeout;
         self
     }
+
+    async fn start(self) -> Result<Replica<S>, OpenError> {
+        let Self {
+            node,
+            name,
+            timeout,
+            ..
+        } = self;
+        task::group_name(&name).map_err(OpenError::Refused)?;
+        if self.directory.is_none() && !self.in_memory {
+            return Err(OpenError::NoDirectory);
+        }
+        let opened = open::open(self.state, &name, self.directory, self.backup).await?;
+        let (sender, requests) = mpsc::unbounded_channel();
+        let ((changes, watcher), end) = (watch::channel(0), Arc::<OnceLock<String>>::default());
+        let channels = Channels {
+            requests,
+            changes,
+            end: end.clone(),
+        };
+        let started = task::start(node, &name, (self.among, timeout), opened, channels);
+        started.await.map_err(OpenError::Refused)?;
+        Ok(Replica(Arc::new(Handle {
+            name,
+            requests: sender,
+            changes: watcher,
+            end,
+            room: Arc::new(Semaphore::new(ROOM as usize)),
+            timeout,
+        })))
+    }
 }
 
-impl<S: State> IntoFuture for Replication<S> {
+impl<S: Machine> IntoFuture for Replication<S> {
     type Output = Result<Replica<S>, OpenError>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move {
-            let timeout = self.timeout;
-            let (requests, receiver) = mpsc::unbounded_channel();
-            let (notify, changes) = watch::channel(0);
-            task::start(self, receiver, notify).await?;
-            Ok(Replica {
-                requests,
-                changes,
-                waiting: Arc::new(Semaphore::new(WAITING_MAX)),
-                timeout,
-                state: PhantomData,
-            })
-        })
+        Box::pin(self.start())
     }
 }
 
 /// A handle to this node's replica. Clones refer to the same one; it ends when the last is dropped.
-pub struct Replica<S: State> {
-    requests: mpsc::UnboundedSender<ReplicaRequest<S>>,
+pub struct Replica<S: Machine>(Arc<Handle<S>>);
+
+struct Handle<S> {
+    name: String,
+    requests: mpsc::UnboundedSender<Request<S>>,
     changes: watch::Receiver<u64>,
-    waiting: Arc<Semaphore>,
+    /// Why the task has ended.
+    end: Arc<OnceLock<String>>,
+    room: Arc<Semaphore>,
     timeout: Duration,
-    state: PhantomData<fn() -> S>,
 }
 
-impl<S: State> Clone for Replica<S> {
+impl<S: Machine> Clone for Replica<S> {
     fn clone(&self) -> Self {
-        Self {
-            requests: self.requests.clone(),
-            changes: self.changes.clone(),
-            waiting: Arc::clone(&self.waiting),
-            timeout: self.timeout,
-            state: PhantomData,
-        }
+        Self(Arc::clone(&self.0))
     }
 }
 
-impl<S: State> fmt::Debug for Replica<S> {
+impl<S: Machine> fmt::Debug for Replica<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replica").finish_non_exhaustive()
+        f.debug_tuple("Replica").field(&self.0.name).finish()
     }
 }
 
-impl<S: State> Replica<S> {
+/// The result of [`Replica::force`]. Its text says what may be lost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Forced {
+    /// The number of commands that the state has. Any later one is lost, even if it was acknowledged.
+    pub commands: u64,
+    /// The earlier voters that stop if they return with their logs.
+    pub shut_out: BTreeSet<u32>,
+}
+
+impl fmt::Display for Forced {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the state has the first {} commands; any later one is lost, even if it was acknowledged",
+            self.commands
+        )?;
+        if !self.shut_out.is_empty() {
+            write!(
+                f,
+                "; shut out until their files are deleted: node {}",
+                error::list(&self.shut_out)
+            )?;
+        }
+        Ok(())
+    }
+}
+
+impl<S: Machine> Replica<S> {
     /// Applies a command on all replicas, once, and returns its reply when it is committed.
     ///
     /// # Errors
-    /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be.
+    /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be. Both name the nodes
+    /// that were awaited.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
-        let command = task::encode(&command).ok_or(ApplyError::Unreadable)?;
-        // The semaphore is never closed.
-        let _permit = self.waiting.acquire().await;
-        let ticket = Ticket::new();
-        let (reply, mut answer) = oneshot::channel();
-        self.request(ReplicaRequest::Apply {
-            ticket,
-            command,
-            reply,
-        })?;
-        let Ok(reply) = timeout(self.timeout, &mut answer).await else {
-            let (withdrawn, answer) = oneshot::channel();
-            self.request(ReplicaRequest::Withdraw { ticket, withdrawn })?;
-            return Err(answer.await.unwrap_or(ApplyError::Ended));
+        let command = codec::encode(&command).ok_or(ApplyError::Unreadable)?;
+        let share = u32::try_from(command.len() >> 10).map_or(ROOM, |it| it.clamp(1, ROOM));
+        let room = match self.0.room.clone().try_acquire_many_owned(share) {
+            Ok(room) => room,
+            Err(_) => Box::pin(self.wait_for_room(share)).await?,
         };
-        let reply = reply.map_err(|_| ApplyError::Ended)?;
+        let reply = self
+            .ask(|reply| Request::Apply {
+                command,
+                reply,
+                room,
+            })
+            .await??;
         postcard::from_bytes(&reply).map_err(|_| ApplyError::Unreadable)
+    }
+
+    async fn wait_for_room(
+        &self,
+        share: u32,
+    ) -> Result<tokio::sync::OwnedSemaphorePermit, ApplyError> {
+        match timeout(
+            self.0.timeout,
+            self.0.room.clone().acquire_many_owned(share),
+        )
+        .await
+        {
+            Ok(Ok(room)) => Ok(room),
+            _ => Err(ApplyError::Unavailable(self.status().await?.into())),
+        }
     }
 
     /// Reads the state once this node has every command that was acknowledged before, on any node. While nothing changes, this asks a
@@ -205,14 +268,13 @@ impl<S: State> Replica<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, ApplyError> {
-        let seen = timeout(self.timeout, self.query(read, true)).await;
-        seen.unwrap_or(Err(ApplyError::Unavailable))
+        self.query(read, true).await
     }
 
     /// Reads this node's copy, which may lag behind.
     ///
     /// # Errors
-    /// [`ApplyError::Ended`] if the node has ended.
+    /// [`ApplyError::Unavailable`] if the copy is damaged or being replaced, and isn't back in time.
     pub async fn peek<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -220,38 +282,70 @@ impl<S: State> Replica<S> {
         self.query(read, false).await
     }
 
-    /// Adds a node to those that store the state. It must already run this program. Does nothing if it is a replica.
+    /// Adds a voter. It must already run this program, and first has to catch up. Does nothing if it is a voter.
     ///
     /// # Errors
     /// [`ApplyError::Unknown`] if the change wasn't committed in time. It may be later.
     pub async fn add(&self, node: u32) -> Result<(), ApplyError> {
-        self.change_replica(node, true).await
+        self.ask(|reply| Request::ChangeVoter(node, true, reply))
+            .await?
     }
 
-    /// Removes a node from those that store the state, for example because its machine is gone for good.
+    /// Removes a voter, for example because its machine is gone for good.
     ///
     /// # Errors
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time. It may be later.
+    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter.
     pub async fn remove(&self, node: u32) -> Result<(), ApplyError> {
-        self.change_replica(node, false).await
+        self.ask(|reply| Request::ChangeVoter(node, false, reply))
+            .await?
     }
 
-    async fn change_replica(&self, node: u32, is_replica: bool) -> Result<(), ApplyError> {
-        let (done, committed) = oneshot::channel();
-        self.request(ReplicaRequest::ChangeReplica {
-            node,
-            is_replica,
-            done,
-        })?;
-        let committed = timeout(self.timeout, committed).await;
-        let committed = committed.map_err(|_| ApplyError::Unknown)?;
-        committed.map_err(|_| ApplyError::Ended)
+    /// Goes on with these voters, after a majority is gone for good or too many logs are damaged. They take the most complete log on this
+    /// ring. **Commands that only the missing logs had are lost**, and if the missing nodes still run elsewhere, so is all they do.
+    ///
+    /// # Errors
+    /// [`ApplyError::Refused`] while a majority is there, or if one of the new voters isn't; [`ApplyError::Unknown`] after the timeout.
+    pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
+        let voters: BTreeSet<u32> = voters.into_iter().collect();
+        let (commands, earlier) = self
+            .ask(|reply| Request::Force(voters.clone(), reply))
+            .await??;
+        let shut_out = &earlier - &voters;
+        Ok(Forced { commands, shut_out })
+    }
+
+    /// Writes this node's copy to a file for [`Replication::restore`], while commands go on. Returns the number of commands in it. To
+    /// include all that were acknowledged on other nodes, call [`Replica::read`] first. It waits while the replica has no state.
+    ///
+    /// # Errors
+    /// If the snapshot or the file can't be written, or the replica ends. An earlier file at this path then stays as it is.
+    pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
+        let path = path.as_ref().to_owned();
+        self.ask(|reply| Request::Backup(path, reply))
+            .await
+            .map_err(io::Error::other)?
+    }
+
+    /// Returns the voters, who is awaited, how far each is, and what is wrong.
+    ///
+    /// # Errors
+    /// [`ApplyError::Ended`], with the reason.
+    pub async fn status(&self) -> Result<Status, ApplyError> {
+        self.ask(Request::Status).await
+    }
+
+    /// Returns the [status](Replica::status) in the text format of Prometheus, as gauges whose names begin with `ringwright_replica_`.
+    ///
+    /// # Errors
+    /// [`ApplyError::Ended`], with the reason.
+    pub async fn metrics(&self) -> Result<String, ApplyError> {
+        Ok(metrics::page(&self.0.name, &self.status().await?))
     }
 
     /// Returns a receiver that is notified of every change of this node's copy.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
-        self.changes.clone()
+        self.0.changes.clone()
     }
 
     async fn query<T: Send + 'static>(
@@ -259,21 +353,35 @@ impl<S: State> Replica<S> {
         read: impl FnOnce(&S) -> T + Send + 'static,
         linearizable: bool,
     ) -> Result<T, ApplyError> {
-        let (reply, answer) = oneshot::channel();
-        let query = move |state: &S| {
-            // The caller may be gone.
-            let _ = reply.send(catch_unwind(AssertUnwindSafe(|| read(state))));
-        };
-        self.request(ReplicaRequest::Query {
-            query: Box::new(query),
+        let request = |reply: oneshot::Sender<_>| Request::Query {
+            query: Box::new(move |state| {
+                // The caller may be gone.
+                let _ =
+                    reply.send(state.map(|state| catch_unwind(AssertUnwindSafe(|| read(state)))));
+            }),
             linearizable,
-        })?;
-        let answer = answer.await.map_err(|_| ApplyError::Ended)?;
+        };
         // The closure's panic belongs to its caller, not to the replica's task.
-        Ok(answer.unwrap_or_else(|panic| resume_unwind(panic)))
+        Ok(self
+            .ask(request)
+            .await??
+            .unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
-    fn request(&self, request: ReplicaRequest<S>) -> Result<(), ApplyError> {
-        self.requests.send(request).map_err(|_| ApplyError::Ended)
+    async fn ask<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<T>) -> Request<S>,
+    ) -> Result<T, ApplyError> {
+        let (reply, answer) = oneshot::channel();
+        // If the task has ended, so has the answer.
+        let _ = self.0.requests.send(request(reply));
+        let why = || {
+            self.0
+                .end
+                .get()
+                .map_or("its task was ended", String::as_str)
+                .to_owned()
+        };
+        answer.await.map_err(|_| ApplyError::Ended(why()))
     }
 }

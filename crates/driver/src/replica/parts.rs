@@ -1,4 +1,4 @@
-//! Carries a replica's messages through its group. Long ones, such as snapshots, go in parts.
+//! Carries a replica's messages through its group. Long ones, such as large commands, go in parts.
 //!
 //! A part begins with a byte that no message begins with.
 
@@ -90,7 +90,9 @@ impl Incoming {
             _ => return Some(payload),
         };
         if message.len() + payload.len() > MESSAGE_MAX {
-            error!("node {from} sends a replica's state of more than {MESSAGE_MAX} bytes: dropped");
+            error!(
+                "node {from} sends a replica's message of more than {MESSAGE_MAX} bytes: dropped"
+            );
             return None;
         }
         message.extend_from_slice(&payload[1..]);
@@ -99,11 +101,6 @@ impl Incoming {
         }
         self.0.insert(from, message);
         None
-    }
-
-    /// Returns true if a long message is arriving.
-    pub(super) fn is_receiving(&self) -> bool {
-        !self.0.is_empty()
     }
 }
 
@@ -119,7 +116,7 @@ mod tests {
                 let mut incoming = Incoming::default();
                 let parts = split(&message).skip(skipped);
                 let whole = parts.filter_map(|part| incoming.push(1, part.into()));
-                (whole.collect::<Vec<_>>(), incoming.is_receiving())
+                (whole.collect::<Vec<_>>(), !incoming.0.is_empty())
             };
             assert_eq!(receive(0), (vec![message.clone().into()], false));
             assert_eq!(receive(1), (vec![], false));

@@ -1,7 +1,7 @@
 //! Stores state in corosync's own files, so that a node can take over from corosync, and vice versa.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use ringwright_node::manager::StoredCib;
 use ringwright_node::ring::RING_SEQ_MAX;
@@ -72,6 +72,10 @@ impl FileStore {
 }
 
 impl Store for FileStore {
+    fn directory(&self) -> Option<&Path> {
+        Some(&self.directory)
+    }
+
     fn load(&mut self) -> io::Result<Stable> {
         let is_ring = |bytes| u64::from_le_bytes(bytes) <= RING_SEQ_MAX;
         let are_votes = |bytes| u32::from_le_bytes(bytes) <= VOTES_MAX;

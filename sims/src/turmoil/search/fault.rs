@@ -95,8 +95,13 @@ impl FaultKind {
         Self::ForeignDisk,
     ];
 
-    pub(super) fn hits_all_hosts(self) -> bool {
-        matches!(self, Self::Blackout | Self::Resize)
+    /// Such faults only hit a minority of the hosts.
+    pub(super) fn loses_data(self) -> bool {
+        self != Self::Crash && Self::OFF.contains(&self)
+    }
+
+    pub(super) fn hits_one_host(self) -> bool {
+        !matches!(self, Self::Blackout | Self::Resize | Self::CutFromOne)
     }
 }
 

@@ -94,6 +94,18 @@ impl Trial {
         self.seed
     }
 
+    /// Returns the least time that a packet takes from one host to another.
+    #[must_use]
+    pub fn latency(&self) -> Duration {
+        self.latency
+    }
+
+    /// Returns the time that a sync takes on a sound disk.
+    #[must_use]
+    pub fn sync_time(&self) -> Duration {
+        self.sync_time
+    }
+
     /// Returns turmoil's builder, with this seed and its latency of 1 to 150 ms in each direction.
     #[must_use]
     pub fn builder(&self) -> Builder {
@@ -132,6 +144,12 @@ impl Trial {
     #[must_use]
     pub fn spared(&self) -> &[String] {
         &self.spared
+    }
+
+    /// Returns the faults that it has had. Call this after [`Trial::run`].
+    #[must_use]
+    pub fn faults(&self) -> &[Fault] {
+        &self.faults
     }
 
     /// Runs 2 s without faults, 12 s in which faults of up to 24 s begin, and 10 s after the last one; then until all of turmoil's
@@ -178,8 +196,8 @@ impl Trial {
             return;
         }
         let mut victims = names.clone();
-        if names.len() > 2 && kinds.iter().any(|it| !it.hits_all_hosts()) && rng.chance(500) {
-            kinds.retain(|it| !it.hits_all_hosts());
+        if names.len() > 2 && kinds.iter().any(|it| it.hits_one_host()) && rng.chance(500) {
+            kinds.retain(|it| it.hits_one_host());
             victims = (0..(names.len() - 1) / 2)
                 .map(|_| rng.pick(names).clone())
                 .collect();
@@ -193,8 +211,17 @@ impl Trial {
             .map(|_| start + rng.duration(STORM))
             .collect();
         starts.sort_unstable();
+        // Nothing can be promised if a majority loses data.
+        let mut damaged: Vec<String> = Vec::new();
         for (number, start) in starts.into_iter().enumerate() {
-            let (kind, host) = (*rng.pick(kinds), rng.pick(&victims).clone());
+            let (kind, mut host) = (*rng.pick(kinds), rng.pick(&victims).clone());
+            if kind.loses_data() && !damaged.contains(&host) {
+                if damaged.len() < (names.len().max(3) - 1) / 2 {
+                    damaged.push(host.clone());
+                } else {
+                    host.clone_from(&damaged[0]);
+                }
+            }
             let others = names.iter().filter(|it| **it != host || names.len() == 1);
             let other = (*rng.pick(&others.collect::<Vec<_>>())).clone();
             let longest = Duration::from_millis(*rng.pick(&LENGTHS));

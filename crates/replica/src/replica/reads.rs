@@ -5,11 +5,11 @@ use core::time::Duration;
 
 use alloc::collections::BTreeSet;
 
+use super::{Phase, Replica};
 use crate::State;
-use crate::following::{Following, ReadBarrier};
-use crate::log::Term;
-use crate::message::Message;
-use crate::replica::{Output, Phase, Replica};
+use crate::following::ReadBarrier;
+use crate::message::TermMessage;
+use crate::output::Output;
 
 impl<S: State> Replica<S> {
     /// Requests [`Output::Read`] with this number once the state has everything that is committed now.
@@ -25,27 +25,35 @@ impl<S: State> Replica<S> {
         }
     }
 
+    /// Forgets the waiting reads for which `is_wanted` returns false.
+    pub fn retain_reads(&mut self, is_wanted: impl Fn(u64) -> bool) {
+        self.reads.retain(|number| is_wanted(*number));
+    }
+
     /// Returns true if this copy has everything that any client was answered.
     fn may_read(&self, now: Duration) -> bool {
         let Phase::Following(following) = &self.phase else {
             return false;
         };
         let known = following.reported.max(following.majority);
-        self.serves && self.leases.holds(now) && self.applied >= known
+        self.serves() && self.leases.holds(now) && self.applier.applied >= known
     }
 
     /// Sends a barrier for all waiting reads unless one is pending.
     fn send_barrier(&mut self, now: Duration) {
+        let serves = self.serves();
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
-        if !self.serves || following.barrier.is_some() {
+        if !serves || following.barrier.is_some() {
             return;
         }
         self.barriers += 1;
         // While other members wait for this one's disk, a lease would only make them wait longer.
-        let lease = self.replicas.contains(&self.config.me) && self.saves.is_empty();
-        let (term, number) = (following.term, self.barriers);
+        let lease = self.voters.contains(&self.config.me)
+            && self.saves.done == self.saves.issued
+            && self.log.last() == self.tail.end();
+        let number = self.barriers;
         following.barrier = Some(ReadBarrier {
             number,
             sent: now,
@@ -54,39 +62,30 @@ impl<S: State> Replica<S> {
             acks: BTreeSet::new(),
             reads: take(&mut self.reads),
         });
-        self.send(&Message::Barrier {
-            term,
-            number,
-            lease,
-        });
+        self.send_in_term(TermMessage::Barrier { number, lease });
     }
 
-    pub(crate) fn on_barrier(&mut self, now: Duration, from: u32, number: u64, lease: bool) {
+    pub(super) fn on_barrier(&mut self, now: Duration, from: u32, number: u64, lease: bool) {
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
-        let term = following.term;
         if from == self.config.me {
             let known = following.majority;
             if let Some(barrier) = following.barrier.as_mut().filter(|it| it.number == number) {
                 barrier.read_index = Some(known);
             }
-            return self.on_barrier_ack(now, from, term, number);
+            return self.on_barrier_ack(now, from, number);
         }
         if lease {
             self.leases.grant(now, from);
         }
         let node = from;
-        self.send(&Message::BarrierAck { term, node, number });
+        self.send_in_term(TermMessage::BarrierAck { node, number });
     }
 
-    pub(crate) fn on_barrier_ack(&mut self, now: Duration, from: u32, term: Term, number: u64) {
-        if let Phase::Following(Following {
-            barrier: Some(barrier),
-            term: current,
-            ..
-        }) = &mut self.phase
-            && (barrier.number, *current) == (number, term)
+    pub(super) fn on_barrier_ack(&mut self, now: Duration, from: u32, number: u64) {
+        if let Phase::Following(following) = &mut self.phase
+            && let Some(barrier) = following.barrier.as_mut().filter(|it| it.number == number)
         {
             barrier.acks.insert(from);
             self.answer_reads(now);
@@ -94,19 +93,19 @@ impl<S: State> Replica<S> {
     }
 
     /// Answers the reads whose barrier a majority has acknowledged, once the state has reached the read index.
-    pub(crate) fn answer_reads(&mut self, now: Duration) {
+    pub(super) fn answer_reads(&mut self, now: Duration) {
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
         let is_answered = |barrier: &mut ReadBarrier| {
-            let acks = barrier.acks.intersection(&self.replicas).count();
+            let acks = barrier.acks.intersection(&self.voters).count();
             let knows = barrier
                 .read_index
-                .is_some_and(|known| self.applied >= known);
-            knows && acks > self.replicas.len() / 2
+                .is_some_and(|known| self.applier.applied >= known);
+            knows && !self.applier.is_void && acks > self.voters.len() / 2
         };
         if let Some(barrier) = following.barrier.take_if(is_answered) {
-            if barrier.lease && self.replicas.contains(&self.config.me) {
+            if barrier.lease && self.voters.contains(&self.config.me) {
                 self.leases.begin(barrier.sent);
             }
             self.outputs

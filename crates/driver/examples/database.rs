@@ -1,0 +1,195 @@
+//! A replicated map in a database of its own, redb, which may be far larger than the memory.
+//!
+//! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` is node 1 of three, and serves port 7000 of its address. There,
+//! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `status`.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::io::{self, Read, Write};
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::Arc;
+
+use redb::{
+    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition,
+    WriteTransaction,
+};
+use ringwright::replica::{Checkpoint, Storage, Stored};
+use ringwright::{Node, Replica};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+
+const VALUES: TableDefinition<&[u8], &[u8]> = TableDefinition::new("values");
+/// The index of the last command.
+const APPLIED: TableDefinition<(), u64> = TableDefinition::new("applied");
+const CACHE_BYTES: usize = 32 << 20;
+
+type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
+
+struct Map(Arc<Database>);
+
+struct View(Arc<Database>, ReadTransaction);
+
+impl Map {
+    fn open(path: &Path) -> Result<Self> {
+        let database = Database::builder()
+            .set_cache_size(CACHE_BYTES)
+            .create(path)?;
+        let change = database.begin_write()?;
+        drop((change.open_table(VALUES)?, change.open_table(APPLIED)?));
+        change.commit()?;
+        Ok(Self(Arc::new(database)))
+    }
+
+    /// Changes the values together with the index. The replica's log has the command, so this needn't wait for the disk.
+    fn change(
+        &self,
+        index: u64,
+        change: impl FnOnce(&WriteTransaction) -> Result<()>,
+    ) -> Result<()> {
+        let mut transaction = self.0.begin_write()?;
+        transaction.set_durability(Durability::None)?;
+        change(&transaction)?;
+        transaction.open_table(APPLIED)?.insert((), index)?;
+        Ok(transaction.commit()?)
+    }
+
+    fn get(&self, key: &str) -> Result<String> {
+        let values = self.0.begin_read()?.open_table(VALUES)?;
+        let value = values.get(key.as_bytes())?;
+        Ok(value
+            .map(|it| String::from_utf8_lossy(it.value()).into())
+            .unwrap_or_default())
+    }
+}
+
+/// Reads bytes after their length; `None` at the end of the snapshot.
+fn read_field(snapshot: &mut dyn Read) -> io::Result<Option<Vec<u8>>> {
+    let mut len = [0; 4];
+    match snapshot.read_exact(&mut len) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
+        read => read?,
+    }
+    let mut bytes = vec![0; u32::from_le_bytes(len) as usize];
+    snapshot.read_exact(&mut bytes).map(|()| Some(bytes))
+}
+
+impl Storage for Map {
+    /// A key and its new value.
+    type Command = (String, String);
+    type Reply = u64;
+    type Checkpoint = View;
+
+    fn apply(&mut self, index: u64, (key, value): Self::Command) -> io::Result<u64> {
+        let insert = |it: &WriteTransaction| {
+            Ok(it
+                .open_table(VALUES)?
+                .insert(key.as_bytes(), value.as_bytes())
+                .map(drop)?)
+        };
+        self.change(index, insert)
+            .map(|()| index)
+            .map_err(io::Error::other)
+    }
+
+    fn applied(&self) -> io::Result<u64> {
+        let index = || -> Result<_> {
+            Ok(self
+                .0
+                .begin_read()?
+                .open_table(APPLIED)?
+                .get(())?
+                .map_or(0, |it| it.value()))
+        };
+        index().map_err(io::Error::other)
+    }
+
+    fn checkpoint(&mut self) -> io::Result<View> {
+        Ok(View(
+            self.0.clone(),
+            self.0.begin_read().map_err(io::Error::other)?,
+        ))
+    }
+
+    fn restore(&mut self, index: u64, _: u32, snapshot: &mut dyn Read) -> io::Result<()> {
+        let replace = |transaction: &WriteTransaction| {
+            transaction.delete_table(VALUES)?;
+            let mut values = transaction.open_table(VALUES)?;
+            while let Some((key, value)) = read_field(snapshot)?.zip(read_field(snapshot)?) {
+                values.insert(&*key, &*value)?;
+            }
+            Ok(())
+        };
+        self.change(index, replace).map_err(io::Error::other)
+    }
+}
+
+impl Checkpoint for View {
+    fn persist(&mut self) -> io::Result<()> {
+        // A durable commit includes all before it.
+        self.0
+            .begin_write()
+            .map_err(io::Error::other)?
+            .commit()
+            .map_err(io::Error::other)
+    }
+
+    fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()> {
+        let mut write = || -> Result<()> {
+            for pair in self.1.open_table(VALUES)?.iter()? {
+                let (key, value) = pair?;
+                for field in [key.value(), value.value()] {
+                    snapshot.write_all(&u32::try_from(field.len())?.to_le_bytes())?;
+                    snapshot.write_all(field)?;
+                }
+            }
+            Ok(())
+        };
+        write().map_err(io::Error::other)
+    }
+}
+
+async fn answer(map: &Replica<Stored<Map>>, line: &str) -> Result<String> {
+    Ok(match *line.splitn(3, ' ').collect::<Vec<_>>() {
+        ["set", key, value] => format!("stored {}", map.apply((key.into(), value.into())).await?),
+        ["get", key] => {
+            let key = key.to_owned();
+            map.read(move |map| map.get(&key)).await??
+        }
+        ["status"] => format!("{:?}", map.status().await?),
+        _ => "set KEY VALUE, get KEY or status".into(),
+    })
+}
+
+async fn serve(map: Replica<Stored<Map>>, client: TcpStream) -> io::Result<()> {
+    let (reader, mut writer) = client.into_split();
+    let mut lines = BufReader::new(reader).lines();
+    while let Some(line) = lines.next_line().await? {
+        let answer = answer(&map, &line)
+            .await
+            .unwrap_or_else(|error| error.to_string());
+        writer.write_all((answer + "\n").as_bytes()).await?;
+    }
+    Ok(())
+}
+
+#[tokio::main]
+async fn main() -> Result<()> {
+    let args: Vec<String> = std::env::args().collect();
+    let [_, me, peers, directory] = &args[..] else {
+        return Err("usage: database ID ADDRESS,ADDRESS,… DIRECTORY".into());
+    };
+    let peers: std::result::Result<Vec<IpAddr>, _> = peers.split(',').map(str::parse).collect();
+    let (me, peers) = (me.parse()?, (1..).zip(peers?).collect::<BTreeMap<u32, _>>());
+    let listener = TcpListener::bind((peers[&me], 7000)).await?;
+    let node = Node::builder(me)
+        .peers(peers)
+        .store(directory)
+        .start()
+        .await?;
+    let map = Map::open(&Path::new(directory).join("map.redb"))?;
+    let map = node.replica("map", Stored(map)).await?;
+    loop {
+        tokio::spawn(serve(map.clone(), listener.accept().await?.0));
+    }
+}

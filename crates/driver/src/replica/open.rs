@@ -1,0 +1,186 @@
+//! Opens a replica's files, and loads its state from them.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use ringwright_replica::{Log, Trust};
+use tokio::time::sleep;
+use tracing::{error, warn};
+
+use super::backup;
+use super::error::OpenError;
+use super::log::LogFile;
+use super::snapshots::Snapshots;
+use super::state::{Job, Machine};
+use crate::files::{self, Lock};
+use crate::host;
+
+/// A replica that was just dropped may still be ending, so a lock is tried this often, with this pause.
+const LOCK_ATTEMPTS: u32 = 20;
+const LOCK_PAUSE: Duration = Duration::from_millis(25);
+
+/// A replica before it joins the others.
+pub(super) struct Opened<S> {
+    pub(super) state: S,
+    /// The number of commands that the state has, if the log has no snapshot; and that its own store has.
+    pub(super) commands: u64,
+    pub(super) stored: u64,
+    pub(super) log: Log,
+    /// `None` for memory.
+    pub(super) file: Option<LogFile>,
+    /// True if the first write must be the whole log.
+    pub(super) needs_whole_log: bool,
+    pub(super) snapshots: Snapshots,
+}
+
+/// Returns the path of a replica's log. The name is percent-encoded, so that different names have different files.
+fn log_path(directory: &Path, name: &str) -> PathBuf {
+    let encode = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
+            char::from(byte).to_string()
+        } else {
+            format!("%{byte:02X}")
+        }
+    };
+    directory.join(format!(
+        "replica-{}.log",
+        name.bytes().map(encode).collect::<String>()
+    ))
+}
+
+async fn lock(directory: &Path, log: &Path) -> Result<Lock, OpenError> {
+    let path = log.with_extension("lock");
+    for _ in 0..LOCK_ATTEMPTS {
+        let (within, locked) = (directory.to_owned(), path.clone());
+        let lock = host::on_disk(move || {
+            files::open_directory(&within).and_then(|()| files::lock(&locked))
+        });
+        match lock.await.flatten() {
+            Ok(Some(lock)) => return Ok(lock),
+            Ok(None) => sleep(LOCK_PAUSE).await,
+            Err(error) => return Err(OpenError::Store(directory.to_owned(), error)),
+        }
+    }
+    Err(OpenError::Locked(path))
+}
+
+pub(super) async fn open<S: Machine>(
+    state: S,
+    name: &str,
+    directory: Option<PathBuf>,
+    backup: Option<PathBuf>,
+) -> Result<Opened<S>, OpenError> {
+    let mut place = None;
+    if let Some(directory) = directory {
+        let path = log_path(&directory, name);
+        place = Some((lock(&directory, &path).await?, directory, path));
+    }
+    let opened = host::on_disk(move || {
+        let mut opened = Opened {
+            stored: state.stored().map_err(OpenError::State)?,
+            state,
+            commands: 0,
+            log: Log::default(),
+            file: None,
+            needs_whole_log: false,
+            snapshots: Snapshots::default(),
+        };
+        if let Some((lock, directory, path)) = place {
+            opened
+                .read(&directory, &path, &lock)
+                .map_err(|error| OpenError::Store(directory, error))?;
+            if backup.is_some() && !opened.log.is_empty() {
+                return Err(OpenError::NotEmpty(path));
+            }
+        }
+        opened.load(backup).map(|()| opened)
+    });
+    opened.await.map_err(OpenError::State)?
+}
+
+impl<S: Machine> Opened<S> {
+    fn read(&mut self, directory: &Path, path: &Path, lock: &Lock) -> io::Result<()> {
+        let (file, mut log, trust) = LogFile::open(directory, path.to_owned(), lock.clone())?;
+        let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
+        self.snapshots = Snapshots::open(path, lock, wanted, trust == Trust::Damaged)?;
+        let lost = match log.snapshot() {
+            Some((Some(id), _)) if self.snapshots.get(id).is_none() => {
+                Some("its snapshot is missing or damaged")
+            }
+            Some((None, commands)) if S::HAS_OWN_STORE && self.stored < commands => {
+                Some("its store has lost commands")
+            }
+            _ => None,
+        };
+        log.doubt(trust);
+        if let Some(why) = lost.or((trust == Trust::Damaged).then_some("it is damaged")) {
+            let aside = path.with_extension("damaged");
+            // A full disk mustn't prevent the repair.
+            let _ = files::keep_copy(path, &aside);
+            error!(
+                "{shown}: {why}; kept as {}. This replica counts again once the others have repaired it",
+                aside.display()
+            );
+        } else if trust == Trust::Copied {
+            warn!(
+                "{shown} is a copy, perhaps an old one. This replica counts again once it has caught up with the others"
+            );
+        }
+        if lost.is_some() {
+            log.lose_state();
+        }
+        self.needs_whole_log = file.needs_whole_log() || lost.is_some();
+        (self.log, self.file) = (log, Some(file));
+        Ok(())
+    }
+
+    fn load(&mut self, backup: Option<PathBuf>) -> Result<(), OpenError> {
+        let state = &mut self.state;
+        // Without an entry, the next term begins with a first state anyway.
+        let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
+        match (backup, snapshot) {
+            (Some(path), _) => {
+                self.commands =
+                    backup::read(&path, state).map_err(|error| OpenError::Store(path, error))?;
+            }
+            (None, Some((Some(id), commands))) => {
+                let slot = self.snapshots.get(id).expect("it was found");
+                state
+                    .load(id.version, commands, &mut slot.reader(0, id.len))
+                    .map_err(OpenError::State)?;
+            }
+            (None, Some((None, _))) if !S::HAS_OWN_STORE => {
+                return Err(OpenError::State(io::Error::other(
+                    "the log belongs to a `Storage`, not to a `State`",
+                )));
+            }
+            (None, Some((None, _))) => {}
+            (None, None) => {
+                self.commands = self.stored;
+                check_encoding(state).map_err(|_| OpenError::Unencodable)?;
+            }
+        }
+        if snapshot.is_none() && self.log.snapshot().is_some() {
+            self.log.forget_snapshot();
+            self.needs_whole_log = true;
+        }
+        self.stored = self.state.stored().map_err(OpenError::State)?;
+        Ok(())
+    }
+}
+
+fn check_encoding<S: Machine>(state: &mut S) -> io::Result<()> {
+    if S::HAS_OWN_STORE {
+        return Ok(());
+    }
+    let mut bytes = Vec::new();
+    state.save(false)?(
+        Job {
+            needs_file: true,
+            last: None,
+        },
+        &mut bytes,
+    )?;
+    S::check(&mut &bytes[..])
+}

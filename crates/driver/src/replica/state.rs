@@ -1,0 +1,347 @@
+//! What a program replicates: a [`State`] in memory, or a [`Storage`] of its own.
+
+use std::io::{self, Read, Write};
+use std::ops::Deref;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use ringwright_replica::{Compaction, Failure};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::codec;
+
+/// State in memory that is the same on every replica: a counter, a map, a queue.
+///
+/// Values are encoded with postcard, which doesn't name fields. serde's `flatten`, `untagged`, `tag` and `skip_serializing_if` don't work
+/// with it: such a command or initial state is refused, and such a later state isn't compacted.
+///
+/// To change commands in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes support them.
+/// A node that can't decode a command stops its replica, and keeps its log. To change the state, see [`State::VERSION`].
+pub trait State: Serialize + DeserializeOwned + Send + 'static {
+    /// A change.
+    type Command: Serialize + DeserializeOwned + Send;
+    /// The reply to a change.
+    type Reply: Serialize + DeserializeOwned + Send;
+
+    /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
+    /// versions in [`State::migrate`].
+    const VERSION: u32 = 0;
+
+    /// Applies a command. The result must depend only on the state and the command: not on a clock, randomness or the node. It must
+    /// change nothing but the state, as commands are applied again after a restart, and to a copy for each snapshot.
+    ///
+    /// If it panics on a majority, all replicas undo and skip the command. Prefer errors in the reply: undoing takes as long as a start.
+    fn apply(&mut self, command: Self::Command) -> Self::Reply;
+
+    /// Converts a state that was stored with another [`State::VERSION`]. The default refuses all.
+    ///
+    /// ```
+    /// # use serde::{Deserialize, Serialize};
+    /// # use ringwright::{State, replica::Earlier};
+    /// #[derive(Deserialize)]
+    /// struct First { total: u64 }
+    ///
+    /// #[derive(Serialize, Deserialize)]
+    /// struct Counter { total: u64, limit: Option<u64> }
+    ///
+    /// impl State for Counter {
+    ///     const VERSION: u32 = 1;
+    ///
+    ///     fn migrate(earlier: Earlier<'_>) -> std::io::Result<Self> {
+    ///         match earlier.version() {
+    ///             0 => earlier.read().map(|First { total }| Self { total, limit: None }),
+    ///             _ => Err(earlier.unknown()),
+    ///         }
+    ///     }
+    ///     // …
+    /// #   type Command = ();
+    /// #   type Reply = ();
+    /// #   fn apply(&mut self, (): ()) {}
+    /// }
+    /// ```
+    fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
+        Err(earlier.unknown())
+    }
+}
+
+/// A stored state of another version: see [`State::migrate`].
+pub struct Earlier<'a> {
+    version: u32,
+    bytes: &'a mut dyn Read,
+}
+
+impl Earlier<'_> {
+    /// Returns its [`State::VERSION`].
+    #[must_use]
+    pub fn version(&self) -> u32 {
+        self.version
+    }
+
+    /// Decodes it as the type of that version.
+    pub fn read<T: DeserializeOwned>(self) -> io::Result<T> {
+        codec::read(self.bytes)
+    }
+
+    /// Returns the error for a version that this program doesn't know.
+    #[must_use]
+    pub fn unknown(&self) -> io::Error {
+        let text = format!(
+            "the stored state has version {}, which `State::migrate` doesn't convert",
+            self.version
+        );
+        io::Error::new(io::ErrorKind::InvalidData, text)
+    }
+}
+
+/// State in a store of the program's own, such as a database. Replicate it as [`Stored`]; `examples/database.rs` has one on redb.
+///
+/// The replica's log makes commands durable, so `apply` needn't wait for a disk, and shouldn't: it runs on tokio's runtime. After a
+/// crash, the store may be at any earlier command since the last [`Checkpoint::persist`].
+pub trait Storage: Send + 'static {
+    /// A change.
+    type Command: Serialize + DeserializeOwned + Send;
+    /// The reply to a change.
+    type Reply: Serialize + DeserializeOwned + Send;
+    /// The store as it is at one moment.
+    type Checkpoint: Checkpoint;
+
+    /// The version of the bytes that [`Checkpoint::write`] writes.
+    const VERSION: u32 = 0;
+
+    /// Applies a command, and records its index, both or neither. Indices rise. The result must depend only on the store and the command.
+    ///
+    /// # Errors
+    /// If the store fails, not the command: it is tried again every second, while the other replicas go on.
+    fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
+
+    /// Returns the index of the last command in the store; 0 if there is none.
+    fn applied(&self) -> io::Result<u64>;
+
+    /// Returns a view of the store as it is now, which later commands don't change. This must be quick.
+    fn checkpoint(&mut self) -> io::Result<Self::Checkpoint>;
+
+    /// Replaces the content of the store by a snapshot of this version, and records `index` as that of its last command. This runs on
+    /// another thread. If it is interrupted, it is repeated at the next start.
+    fn restore(&mut self, index: u64, version: u32, snapshot: &mut dyn Read) -> io::Result<()>;
+}
+
+/// A view of a [`Storage`]. Its methods run on another thread, while commands go on.
+pub trait Checkpoint: Send + 'static {
+    /// Makes the store durable, at least up to this view.
+    fn persist(&mut self) -> io::Result<()>;
+
+    /// Writes all that the view holds, for [`Storage::restore`]. This is only needed for a backup, or for a node that is far behind.
+    fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()>;
+}
+
+/// A [`Storage`] for [`Node::replica`](crate::Node::replica).
+#[derive(Debug)]
+pub struct Stored<S>(pub S);
+
+impl<S> Deref for Stored<S> {
+    type Target = S;
+
+    fn deref(&self) -> &S {
+        &self.0
+    }
+}
+
+/// A snapshot to make on another thread.
+pub struct Job<'a> {
+    pub(super) needs_file: bool,
+    /// The last snapshot, its version, and the way from there; unless it is better to save the state itself.
+    pub(super) last: Option<(&'a mut dyn Read, u32, Compaction)>,
+}
+
+/// Writes a snapshot.
+type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
+
+/// Implemented by each [`State`], and by [`Stored`].
+pub trait Machine: Send + Sized + 'static {
+    /// A change.
+    type Command: Serialize + DeserializeOwned + Send;
+    /// The reply to a change.
+    type Reply: Serialize + DeserializeOwned + Send;
+
+    #[doc(hidden)]
+    const FORMAT: u32;
+    #[doc(hidden)]
+    const HAS_OWN_STORE: bool;
+
+    #[doc(hidden)]
+    fn execute(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
+
+    /// Returns the index of the last command that its own store has.
+    #[doc(hidden)]
+    fn stored(&self) -> io::Result<u64>;
+
+    /// Does the part of a snapshot that needs the state. With `has_last`, the job gets the last snapshot.
+    #[doc(hidden)]
+    fn save(&mut self, has_last: bool) -> io::Result<Save>;
+
+    /// Fails if a snapshot that was just written can't be loaded.
+    #[doc(hidden)]
+    fn check(snapshot: &mut dyn Read) -> io::Result<()>;
+
+    #[doc(hidden)]
+    fn load(&mut self, version: u32, commands: u64, snapshot: &mut dyn Read) -> io::Result<()>;
+
+    #[doc(hidden)]
+    fn state_digest(&self) -> Option<u64>;
+}
+
+fn decode<S: State>(version: u32, bytes: &mut dyn Read) -> io::Result<S> {
+    if version == S::VERSION {
+        codec::read(bytes)
+    } else {
+        S::migrate(Earlier { version, bytes })
+    }
+}
+
+impl<S: State> Machine for S {
+    type Command = S::Command;
+    type Reply = S::Reply;
+
+    const FORMAT: u32 = S::VERSION;
+    const HAS_OWN_STORE: bool = false;
+
+    fn execute(&mut self, _: u64, command: S::Command) -> io::Result<S::Reply> {
+        Ok(self.apply(command))
+    }
+
+    fn stored(&self) -> io::Result<u64> {
+        Ok(0)
+    }
+
+    fn save(&mut self, has_last: bool) -> io::Result<Save> {
+        let mut bytes = Vec::new();
+        if !has_last {
+            codec::write(self, &mut bytes)?;
+        }
+        Ok(Box::new(move |job, to| {
+            let Some((last, version, compaction)) = job.last else {
+                return to.write_all(&bytes);
+            };
+            // The state itself can't wait that long, and can't be cloned. So a copy is made from the last snapshot and the log.
+            let mut copy = Typed::new(decode::<S>(version, last)?, 0);
+            let replayed = compaction.replay(&mut copy);
+            replayed.map_err(|_| {
+                io::Error::other(
+                    "a command has failed the second time: `apply` isn't deterministic",
+                )
+            })?;
+            codec::write(&copy.state.expect("the copy has its state"), to)
+        }))
+    }
+
+    fn check(snapshot: &mut dyn Read) -> io::Result<()> {
+        let decoded = codec::read::<S>(snapshot).map(drop);
+        decoded.map_err(|error| {
+            io::Error::new(error.kind(), "the state can't be encoded and decoded again")
+        })
+    }
+
+    fn load(&mut self, version: u32, _: u64, snapshot: &mut dyn Read) -> io::Result<()> {
+        decode(version, snapshot).map(|state| *self = state)
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        codec::digest(self)
+    }
+}
+
+impl<S: Storage> Machine for Stored<S> {
+    type Command = S::Command;
+    type Reply = S::Reply;
+
+    const FORMAT: u32 = S::VERSION;
+    const HAS_OWN_STORE: bool = true;
+
+    fn execute(&mut self, index: u64, command: S::Command) -> io::Result<S::Reply> {
+        self.0.apply(index, command)
+    }
+
+    fn stored(&self) -> io::Result<u64> {
+        self.0.applied()
+    }
+
+    fn save(&mut self, _: bool) -> io::Result<Save> {
+        let mut checkpoint = self.0.checkpoint()?;
+        Ok(Box::new(move |job, to| {
+            checkpoint.persist()?;
+            if job.needs_file {
+                let mut to = io::BufWriter::with_capacity(super::snapshots::BUFFER, to);
+                checkpoint.write(&mut to)?;
+                to.flush()?;
+            }
+            Ok(())
+        }))
+    }
+
+    fn check(_: &mut dyn Read) -> io::Result<()> {
+        Ok(())
+    }
+
+    fn load(&mut self, version: u32, commands: u64, snapshot: &mut dyn Read) -> io::Result<()> {
+        let mut snapshot = io::BufReader::with_capacity(super::snapshots::BUFFER, snapshot);
+        self.0.restore(commands, version, &mut snapshot)
+    }
+
+    fn state_digest(&self) -> Option<u64> {
+        None
+    }
+}
+
+/// Adapts a program's state to encoded commands.
+pub(super) struct Typed<S> {
+    /// `None` while another thread loads it.
+    pub(super) state: Option<S>,
+    /// The index of the last command that its own store had when it was opened.
+    pub(super) stored: u64,
+    /// True once a command could not be decoded.
+    pub(super) is_unreadable: bool,
+    /// Why the last command has failed.
+    pub(super) failure: String,
+}
+
+impl<S> Typed<S> {
+    pub(super) fn new(state: S, stored: u64) -> Self {
+        Self {
+            state: Some(state),
+            stored,
+            is_unreadable: false,
+            failure: String::new(),
+        }
+    }
+}
+
+impl<S: Machine> ringwright_replica::State for Typed<S> {
+    fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        if index <= self.stored {
+            return Ok(None);
+        }
+        let state = self.state.as_mut().ok_or(Failure::Transient)?;
+        let Ok((command, [])) = postcard::take_from_bytes(command) else {
+            self.is_unreadable = true;
+            return Err(Failure::Transient);
+        };
+        let reply = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
+        let (text, failure) = match catch_unwind(AssertUnwindSafe(|| {
+            state.execute(index, command).map(reply)
+        })) {
+            Ok(Ok(reply)) => return Ok(Some(reply)),
+            Ok(Err(error)) => (error.to_string(), Failure::Transient),
+            Err(panic) => {
+                let text = panic.downcast_ref::<String>().map(String::as_str);
+                let text = text.or(panic.downcast_ref::<&str>().copied());
+                (text.unwrap_or("a panic").to_owned(), Failure::Panicked)
+            }
+        };
+        self.failure = text;
+        Err(failure)
+    }
+
+    fn digest(&mut self) -> Option<u64> {
+        self.state.as_ref()?.state_digest()
+    }
+}

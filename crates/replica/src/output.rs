@@ -1,0 +1,128 @@
+//! What a replica asks of its caller, and tells it.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::fmt;
+
+use bytes::Bytes;
+
+use crate::log::{File, Record, Snapshot};
+use crate::{Compaction, Failure};
+#[cfg(doc)]
+use crate::{Replica, State};
+
+/// Something that the caller must do, in order. It keeps the bytes of each [`File`] as long as [`Replica::files`] names it.
+#[derive(Debug)]
+pub enum Output {
+    /// Send this message to the group, including this member.
+    Send(Vec<u8>),
+    /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together, in order.
+    Save {
+        /// Number of the record.
+        id: u64,
+        /// The record.
+        record: Record,
+    },
+    /// Make a snapshot, then call [`Replica::on_compacted`]. Commands go on meanwhile.
+    Compact(Box<Compaction>),
+    /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is applied meanwhile.
+    Load {
+        /// The snapshot.
+        file: File,
+        /// The number of commands in it.
+        commands: u64,
+    },
+    /// Read a part of a snapshot for another member, then call [`Replica::on_part_read`].
+    ReadPart(Part),
+    /// Store a part of another member's snapshot, then call [`Replica::on_part_written`]. Parts come in order, from offset 0. After the
+    /// last one, compare the checksum and make the file durable.
+    WritePart {
+        /// The snapshot.
+        file: File,
+        /// The number of its bytes before these.
+        offset: u64,
+        /// The part.
+        bytes: Bytes,
+    },
+    /// A command of this process was committed.
+    Answer {
+        /// Number of the command: see [`Replica::command`].
+        number: u64,
+        /// The result of [`State::apply`]; `None` if it has panicked, and all replicas have skipped the command.
+        reply: Option<Vec<u8>>,
+    },
+    /// The state now has everything that was committed when this read was requested: see [`Replica::read`].
+    Read(u64),
+    /// The voters have changed.
+    Voters(BTreeSet<u32>),
+    /// A command wasn't applied.
+    Failed(Culprit, Failure),
+    /// This command, or one since the one with index `equal`, has had another effect on `node`: `apply` isn't deterministic.
+    Differs {
+        /// The other member.
+        node: u32,
+        /// The first command with another reply, or the last one before the states were compared.
+        culprit: Culprit,
+        /// The index of the last command after which no difference was seen.
+        equal: u64,
+    },
+    /// The state has commands that the others haven't agreed on, as after damage that no log showed. The next record drops the log, so
+    /// keep a copy of it. Pending commands get no answer, and new ones are numbered from 1.
+    Diverged,
+    /// This replica can't follow the others: end it, and keep its log.
+    Stranger(Stranger),
+}
+
+/// A part of a snapshot that another member has asked for.
+#[derive(Debug)]
+pub struct Part {
+    /// The snapshot.
+    pub file: File,
+    /// The number of its bytes before the part.
+    pub offset: u64,
+    /// The length of the part in bytes.
+    pub len: usize,
+    pub(crate) to: u32,
+    pub(crate) snapshot: Option<Box<Snapshot>>,
+}
+
+/// A command that has caused trouble.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Culprit {
+    /// Its place among all commands, from 1.
+    pub index: u64,
+    /// The node that has issued it.
+    pub node: u32,
+    /// Its first bytes.
+    pub start: Vec<u8>,
+}
+
+impl fmt::Display for Culprit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { index, node, start } = self;
+        write!(
+            f,
+            "command {index} from node {node} (\"{}\")",
+            start.escape_ascii()
+        )
+    }
+}
+
+/// Why a replica doesn't belong to the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stranger {
+    /// Its log is from another first start.
+    Unrelated,
+    /// An operator has let other voters go on without it.
+    ShutOut,
+}
+
+impl fmt::Display for Stranger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unrelated => "its log is from another installation than that of the other nodes",
+            Self::ShutOut => "an operator has forced other nodes to go on without it",
+        })
+    }
+}

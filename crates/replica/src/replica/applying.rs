@@ -1,0 +1,395 @@
+//! Applies committed entries to the state, and has the state saved and loaded.
+//!
+//! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the commands before that one
+//! again, and waits. Once a majority of the voters has reported the same panic, an entry tells all replicas to skip the command.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::mem::take;
+use core::time::Duration;
+
+use super::digests::excerpt;
+use super::{Phase, Replica};
+use crate::batch::Command;
+use crate::log::{Entry, EntryKind, File, Log, Snapshot, length};
+use crate::message::TermMessage;
+use crate::output::{Culprit, Output};
+use crate::sessions::Sessions;
+use crate::{Failure, State};
+
+/// Time until a command or a snapshot is tried again.
+const RETRY: Duration = Duration::from_secs(1);
+
+/// Up to this index, a snapshot is made whenever the index has grown fourfold. So a program's tests meet snapshots too.
+const YOUNG: u64 = 1024;
+
+/// How far the state has got.
+#[derive(Debug, Default)]
+pub(super) struct Applier {
+    pub(super) sessions: Sessions,
+    /// The index of the last entry that the state has completely.
+    pub(super) applied: u64,
+    /// Size of the applied entries that the snapshot doesn't cover, in bytes.
+    applied_bytes: usize,
+    /// The commands that committed entries say to skip, and the index of the last entry that was searched for them.
+    skips: BTreeSet<u64>,
+    searched: u64,
+    /// The command that the state waits in front of.
+    pub(super) stall: Option<(Culprit, Failure)>,
+    /// When to repeat a command, and a snapshot, after a failure.
+    retry_at: Option<Duration>,
+    compact_at: Option<Duration>,
+    /// True if the state is wrong or absent until a snapshot is loaded, and true while one is.
+    pub(super) is_void: bool,
+    is_loading: bool,
+    /// True while a snapshot is being made, and that snapshot, unless it is no longer wanted.
+    is_compacting: bool,
+    compacted: Option<Snapshot>,
+    /// The members that wait for a snapshot's file. This one does for a backup.
+    pub(super) borrowers: BTreeSet<u32>,
+    /// Those that get the one that is being made.
+    waiting: BTreeSet<u32>,
+    /// Members begin their snapshots at different times: this many eighths of the usual bytes later.
+    spread: usize,
+}
+
+impl Applier {
+    /// The state is that of the log's snapshot.
+    pub(super) fn reset(&mut self, log: &Log, commands: u64) {
+        let base = log.base.as_ref();
+        self.sessions = base.map(|base| base.sessions.clone()).unwrap_or_default();
+        if base.is_none() {
+            self.sessions.commands = commands;
+        }
+        (self.applied, self.searched, self.applied_bytes) = (log.covered(), log.covered(), 0);
+        self.skips.clear();
+    }
+
+    fn end_stall(&mut self) {
+        self.stall
+            .take_if(|(it, _)| it.index <= self.sessions.commands);
+    }
+
+    pub(super) fn has_failed_to_compact(&self) -> bool {
+        self.compact_at.is_some()
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        !self.is_loading && !self.is_compacting
+    }
+}
+
+/// The way to a snapshot of the state as it is when [`Output::Compact`] is returned.
+///
+/// Save that state at once, or a copy that is made on another thread: load [`Compaction::from`], and [replay](Compaction::replay).
+#[derive(Debug)]
+pub struct Compaction {
+    /// The last snapshot.
+    pub from: Option<File>,
+    /// The number of commands in the new one.
+    pub commands: u64,
+    /// False if the state's own store only has to make these commands durable.
+    pub needs_file: bool,
+    sessions: Sessions,
+    entries: Vec<Entry>,
+    skips: BTreeSet<u64>,
+}
+
+impl Compaction {
+    /// Applies the commands between the last snapshot and the new one.
+    pub fn replay(mut self, state: &mut impl State) -> Result<(), Failure> {
+        for entry in self.entries {
+            for command in commands(&entry) {
+                self.sessions.apply(&command, &self.skips, state)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn commands(entry: &Entry) -> impl Iterator<Item = Command<'_>> {
+    let batch = match &entry.kind {
+        EntryKind::Commands(batch) => Some(batch),
+        EntryKind::Voters(_) | EntryKind::Skip(_) => None,
+    };
+    batch.into_iter().flat_map(crate::batch::Batch::commands)
+}
+
+/// Stands in for the state in front of a command that has panicked.
+struct Guarded<'a, S>(&'a mut S, Option<u64>);
+
+impl<S: State> State for Guarded<'_, S> {
+    fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        if self.1 == Some(index) {
+            return Err(Failure::Panicked);
+        }
+        self.0.apply(index, command)
+    }
+}
+
+impl<S: State> Replica<S> {
+    /// Applies the entries up to this index, which are committed and in the log.
+    pub(super) fn apply(&mut self, now: Duration, until: u64) {
+        let applier = &mut self.applier;
+        applier.retry_at.take_if(|at| *at <= now);
+        if applier.is_void || applier.retry_at.is_some() {
+            return;
+        }
+        let mut has_applied_one = false;
+        for entry in self.log.between(applier.searched, until) {
+            if let EntryKind::Skip(index) = entry.kind {
+                applier.skips.insert(index);
+                has_applied_one |= applier.sessions.has_applied(index);
+            }
+        }
+        if has_applied_one {
+            return self.diverge();
+        }
+        applier.searched = applier.searched.max(until);
+        if let Some((culprit, failure)) = self.apply_entries(now, until) {
+            self.on_failure(now, &culprit, failure);
+        }
+        self.applier.end_stall();
+        self.answer();
+    }
+
+    /// Returns the command at which the state has stopped.
+    fn apply_entries(&mut self, now: Duration, until: u64) -> Option<(Culprit, Failure)> {
+        let applier = &mut self.applier;
+        let panicked = applier
+            .stall
+            .as_ref()
+            .filter(|it| it.1 == Failure::Panicked);
+        let mut state = Guarded(&mut self.state, panicked.map(|it| it.0.index));
+        for entry in self.log.between(applier.applied, until) {
+            for command in commands(entry) {
+                let (index, payload) = (
+                    applier.sessions.commands + 1,
+                    command.payload.unwrap_or_default(),
+                );
+                match applier.sessions.apply(&command, &applier.skips, &mut state) {
+                    Ok(Some(reply)) => self.digests.note(now, index, command.node, payload, reply),
+                    Ok(None) => {}
+                    Err(failure) => {
+                        let (node, start) = (command.node, excerpt(payload).into());
+                        return Some((Culprit { index, node, start }, failure));
+                    }
+                }
+            }
+            applier.applied += 1;
+            applier.applied_bytes += entry.size();
+        }
+        None
+    }
+
+    fn on_failure(&mut self, now: Duration, culprit: &Culprit, failure: Failure) {
+        let stall = Some((culprit.clone(), failure));
+        let is_new = core::mem::replace(&mut self.applier.stall, stall) != self.applier.stall;
+        if is_new {
+            self.outputs
+                .push_back(Output::Failed(culprit.clone(), failure));
+        }
+        if failure == Failure::Transient {
+            self.applier.retry_at = Some(now + RETRY);
+            return;
+        }
+        if is_new && !self.config.has_own_store {
+            self.load();
+        }
+        if let Phase::Following(following) = &mut self.phase
+            && core::mem::replace(&mut following.reported_panic, culprit.index) != culprit.index
+        {
+            self.send_in_term(TermMessage::Panicked(culprit.index));
+        }
+    }
+
+    pub(super) fn on_panicked(&mut self, from: u32, index: u64) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        following.panicked.insert(from, index);
+        let agrees = |node: &&u32| following.panicked.get(node) == Some(&index);
+        if self.voters.iter().filter(agrees).count() > self.voters.len() / 2 {
+            following.panicked.retain(|_, at| *at != index);
+            self.append(EntryKind::Skip(index));
+        }
+    }
+
+    /// Has the state replaced by the log's snapshot.
+    pub(super) fn load(&mut self) {
+        self.applier.reset(&self.log, 0);
+        self.digests.clear();
+        // A snapshot that ends meanwhile would be ahead of the state.
+        self.applier.compacted = None;
+        if let Some((Some(file), commands)) = self.log.snapshot() {
+            (self.applier.is_void, self.applier.is_loading) = (true, true);
+            self.outputs.push_back(Output::Load { file, commands });
+        }
+    }
+
+    /// An [`Output::Load`] is done. If the file was damaged, the state is fetched from another member.
+    pub fn on_loaded(&mut self, now: Duration, is_loaded: bool) {
+        self.applier.is_loading = false;
+        if is_loaded && self.log.base.is_some() {
+            self.applier.is_void = false;
+            self.applier.end_stall();
+            self.answer();
+        } else {
+            self.lose_state();
+        }
+        self.advance(now);
+    }
+
+    /// The state has entries that aren't in the agreed log.
+    pub(super) fn diverge(&mut self) {
+        self.outputs.push_back(Output::Diverged);
+        self.lose_state();
+        self.forget_commands();
+    }
+
+    fn lose_state(&mut self) {
+        self.log.doubt(crate::Trust::Damaged);
+        self.drop_log();
+        (self.applier.is_void, self.applier.stall) = (true, None);
+        self.leases.end();
+        self.fetching.on_break();
+        if let Phase::Following(following) = &mut self.phase {
+            following.is_matched = false;
+        }
+    }
+
+    /// Empties the log, and forgets the snapshots that are under way.
+    pub(super) fn drop_log(&mut self) {
+        self.rebase(None);
+        self.applier.reset(&self.log, self.config.commands);
+        self.applier.compacted = None;
+        self.fetching.download = None;
+        self.lent.clear();
+    }
+
+    /// Returns how many bytes of applied entries the log may keep.
+    pub(super) fn log_bytes(&self) -> usize {
+        let file = self.log.file().filter(|_| !self.config.has_own_store);
+        self.config
+            .log_bytes
+            .max(file.map_or(0, |it| length(it.len) / 5))
+    }
+
+    /// Requests a snapshot of the state as it is now, or later. [`Replica::take_backup`] returns it.
+    pub fn request_backup(&mut self) {
+        self.cancel_backup();
+        self.applier.borrowers.insert(self.config.me);
+    }
+
+    /// Cancels [`Replica::request_backup`].
+    pub fn cancel_backup(&mut self) {
+        self.lent.remove(&self.config.me);
+        self.applier.waiting.remove(&self.config.me);
+        self.applier.borrowers.remove(&self.config.me);
+    }
+
+    /// Returns the snapshot that [`Replica::request_backup`] has asked for, and the number of commands in it, once it is made.
+    pub fn take_backup(&mut self) -> Option<(File, u64)> {
+        let snapshot = self.lent.remove(&self.config.me)?;
+        Some((snapshot.file?, snapshot.sessions.commands))
+    }
+
+    /// Returns the next snapshot to make, if one is due.
+    pub(super) fn compaction(&mut self) -> Option<Box<Compaction>> {
+        let (applier, covered) = (&self.applier, self.log.covered());
+        let is_free = applier.is_idle() && applier.compact_at.is_none();
+        if !is_free || applier.is_void || applier.stall.is_some() {
+            return None;
+        }
+        let founds =
+            self.log.base.is_none() && matches!(&self.phase, Phase::Following(it) if it.is_matched);
+        // Waiting for a share of the last snapshot keeps the cost per command constant, however large the state is.
+        let is_long = applier.applied_bytes > self.log_bytes() / 8 * (8 + applier.spread);
+        let is_young = covered < YOUNG
+            && applier.applied >= 4 * (covered + 1)
+            && self.log.bytes() < self.config.log_bytes;
+        let is_restored = self.config.has_own_store && self.log.file().is_some();
+        let is_due = is_long || is_young || is_restored || !applier.borrowers.is_empty();
+        if !founds && (!is_due || self.log.base.is_none()) {
+            return None;
+        }
+        let base = self.log.base.as_ref();
+        let compaction = Compaction {
+            from: self.log.file(),
+            commands: applier.sessions.commands,
+            needs_file: !self.config.has_own_store || !applier.borrowers.is_empty(),
+            sessions: base.map(|base| base.sessions.clone()).unwrap_or_default(),
+            entries: self
+                .log
+                .between(covered, applier.applied)
+                .cloned()
+                .collect(),
+            skips: applier.skips.clone(),
+        };
+        let snapshot = Snapshot {
+            last: self.log.position(applier.applied).unwrap_or_default(),
+            voters: self
+                .log
+                .voters_at(applier.applied)
+                .unwrap_or(&self.voters)
+                .clone(),
+            sessions: applier.sessions.clone(),
+            file: None,
+        };
+        self.applier.spread = length(self.random() % 5);
+        self.applier.waiting = take(&mut self.applier.borrowers);
+        (self.applier.is_compacting, self.applier.compacted) = (true, Some(snapshot));
+        Some(Box::new(compaction))
+    }
+
+    /// An [`Output::Compact`] is done, and its file durable if it needed one. After an error it is repeated.
+    pub fn on_compacted<E>(&mut self, now: Duration, result: Result<Option<File>, E>) {
+        let waiting = take(&mut self.applier.waiting);
+        self.applier.is_compacting = false;
+        match (self.applier.compacted.take(), result) {
+            (Some(mut snapshot), Ok(file)) => {
+                snapshot.file = file;
+                self.lent.retain(|node, _| self.members.contains(node));
+                self.lent
+                    .extend(waiting.into_iter().map(|node| (node, snapshot.clone())));
+                let lent = &self.lent;
+                self.applier.borrowers.retain(|node| {
+                    *node == self.config.me
+                        || lent.get(node).is_none_or(|it| it.last != snapshot.last)
+                });
+                snapshot.file = file.filter(|_| !self.config.has_own_store);
+                self.applier
+                    .skips
+                    .retain(|index| *index > snapshot.sessions.commands);
+                self.rebase(Some(snapshot));
+                let applied = self.log.between(0, self.applier.applied);
+                self.applier.applied_bytes = applied.map(Entry::size).sum();
+            }
+            (_, result) => {
+                self.applier.borrowers.extend(waiting);
+                // A large state that can't be saved mustn't keep a core busy.
+                let pause = RETRY
+                    * (1 + u32::try_from(self.log.bytes() >> 20)
+                        .unwrap_or(u32::MAX)
+                        .min(60));
+                self.applier.compact_at = result.is_err().then_some(now + pause);
+            }
+        }
+        self.advance(now);
+    }
+
+    pub(super) fn apply_timeout(&self) -> Option<Duration> {
+        let Applier {
+            retry_at,
+            compact_at,
+            ..
+        } = self.applier;
+        retry_at.into_iter().chain(compact_at).min()
+    }
+
+    pub(super) fn on_apply_timeout(&mut self, now: Duration) {
+        self.applier.retry_at.take_if(|at| *at <= now);
+        self.applier.compact_at.take_if(|at| *at <= now);
+    }
+}

@@ -1,0 +1,387 @@
+//! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its *donor*.
+//!
+//! The ring carries these bytes to all members, so they come in small parts, one at a time, with room for commands between them. A
+//! snapshot that was begun is resumed in later terms.
+
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::{Phase, Replica};
+use crate::State;
+use crate::log::{Change, Entry, File, Position, Snapshot, length};
+use crate::message::{Fetch, Message, TermMessage};
+use crate::output::{Output, Part};
+
+/// Time for a donor's answer, after which another one is asked. It doubles each time, at most [`DOUBLINGS_MAX`] times.
+const TIMEOUT: Duration = Duration::from_secs(2);
+const DOUBLINGS_MAX: u32 = 4;
+/// The shortest and the longest pause while a donor makes a snapshot.
+const WAIT: (Duration, Duration) = (Duration::from_millis(4), Duration::from_millis(500));
+/// While commands arrive, and for this long after the last one, each part is followed by a pause of [`REST`] times its duration.
+const BUSY: Duration = Duration::from_millis(250);
+const REST: u32 = 2;
+/// Parts of an idle ring are this many times as long.
+const IDLE_FACTOR: usize = 8;
+
+/// This member's requests to its donor.
+#[derive(Debug, Default)]
+pub(super) struct Fetching {
+    /// When the open request was sent.
+    asked: Option<Duration>,
+    /// When to send the next one.
+    due: Duration,
+    donor: Option<u32>,
+    /// The requests in a row that got no answer, and the last pause for a donor that wasn't ready.
+    failures: u32,
+    wait: Duration,
+    /// When the last commands arrived.
+    pub(super) commands_at: Option<Duration>,
+    pub(super) download: Option<Download>,
+}
+
+#[derive(Debug)]
+pub(super) struct Download {
+    snapshot: Snapshot,
+    pub(super) file: File,
+    /// The number of bytes received, and whether the last of them are still being written.
+    pub(super) offset: u64,
+    is_writing: bool,
+}
+
+impl Download {
+    fn is_complete(&self) -> bool {
+        self.offset == self.file.len && !self.is_writing
+    }
+}
+
+impl Fetching {
+    /// The term has ended, so no answer will come.
+    pub(super) fn on_break(&mut self) {
+        (self.asked, self.due) = (None, Duration::ZERO);
+    }
+
+    fn is_busy(&self, now: Duration) -> bool {
+        self.commands_at.is_some_and(|at| now < at + BUSY)
+    }
+
+    fn on_answer(&mut self, now: Duration) {
+        let took = self.asked.take().map(|at| now.saturating_sub(at));
+        let rest = took.filter(|_| self.is_busy(now)).unwrap_or_default() * REST;
+        (self.due, self.failures, self.wait) = (now + rest, 0, Duration::ZERO);
+    }
+}
+
+impl<S: State> Replica<S> {
+    /// Returns true if the log lacks entries before the tail, and nothing else has to happen first.
+    fn has_to_fetch(&self) -> bool {
+        let Phase::Following(following) = &self.phase else {
+            return false;
+        };
+        let download = self.fetching.download.as_ref();
+        let is_behind = !following.is_matched || self.log.last().index < self.tail.before().index;
+        (is_behind && self.has_room() || self.is_left_behind())
+            && download.is_none_or(|it| !it.is_writing && !it.is_complete())
+    }
+
+    pub(super) fn fetch_timeout(&self) -> Option<Duration> {
+        self.has_to_fetch().then_some(self.fetching.due)
+    }
+
+    /// Asks for the next part if it is due.
+    pub(super) fn fetch(&mut self, now: Duration) {
+        if self.fetch_timeout().is_none_or(|due| now < due) {
+            return;
+        }
+        self.fetching.failures += u32::from(self.fetching.asked.is_some());
+        let (donor, fetching) = (self.donor(), &mut self.fetching);
+        (fetching.donor, fetching.asked) = (Some(donor), Some(now));
+        fetching.due = now + TIMEOUT * (1 << fetching.failures.min(DOUBLINGS_MAX));
+        let factor = if fetching.is_busy(now) {
+            1
+        } else {
+            IDLE_FACTOR
+        };
+        let is_left_behind = self.is_left_behind();
+        let fetch = Fetch {
+            donor,
+            ends: if is_left_behind {
+                Vec::new()
+            } else {
+                self.log.ends()
+            },
+            after: if is_left_behind {
+                self.log.last().index
+            } else {
+                0
+            },
+            until: self.tail.before().index,
+            begun: self
+                .fetching
+                .download
+                .as_ref()
+                .map(|it| (it.file, it.offset)),
+            bytes: self.config.part_bytes * factor,
+        };
+        self.send_in_term(TermMessage::Fetch(fetch));
+    }
+
+    /// Chooses a member that has the entries: the same as before unless it has failed, and if possible one that isn't newer.
+    fn donor(&self) -> u32 {
+        let Phase::Following(following) = &self.phase else {
+            return self.config.me;
+        };
+        let needed = self.tail.before().index.max(following.first);
+        let has_all =
+            |node: &&u32| following.stored_by(**node) >= needed && **node != self.config.me;
+        let mut donors: Vec<u32> = self.members.iter().filter(has_all).copied().collect();
+        let is_readable = |node: &u32| {
+            self.hellos
+                .get(node)
+                .is_none_or(|it| it.version <= self.config.version)
+        };
+        // One that is still catching up itself is better than one whose snapshot would end this replica.
+        let has_log = |node: &u32| {
+            *node != self.config.me && self.hellos.get(node).is_some_and(|it| it.id().is_some())
+        };
+        if donors.iter().any(is_readable) {
+            donors.retain(is_readable);
+        } else if self
+            .hellos
+            .values()
+            .any(|it| it.version > self.config.version)
+        {
+            let older = self
+                .members
+                .iter()
+                .copied()
+                .filter(|node| has_log(node) && is_readable(node));
+            donors = Some(older.collect::<Vec<_>>())
+                .filter(|it| !it.is_empty())
+                .unwrap_or(donors);
+        }
+        let last = self.fetching.donor.filter(|it| self.members.contains(it));
+        let has_begun = self.fetching.download.is_some() && self.fetching.wait < WAIT.1;
+        match last {
+            Some(last)
+                if self.fetching.asked.is_none() && (has_begun || donors.contains(&last)) =>
+            {
+                Some(last)
+            }
+            _ => donors
+                .iter()
+                .find(|it| Some(**it) > last)
+                .or(donors.first())
+                .copied(),
+        }
+        .unwrap_or(following.proposer)
+    }
+
+    /// Answers a member that is behind.
+    pub(super) fn on_fetch(&mut self, to: u32, fetch: &Fetch) {
+        let Phase::Following(following) = &self.phase else {
+            return;
+        };
+        if fetch.donor != self.config.me || to == self.config.me {
+            return;
+        }
+        if !following.is_matched
+            || self.log.base.is_none()
+            || self.log.last().index + 1 < following.first
+        {
+            return self.send_in_term(TermMessage::Wait(to));
+        }
+        let Some(after) = self.log.shared(&fetch.ends) else {
+            return self.lend(to, fetch);
+        };
+        self.lent.remove(&to);
+        let mut bytes = 0;
+        let entries = self
+            .log
+            .between(after.index, fetch.until)
+            .take_while(|entry| {
+                let fits = bytes < fetch.bytes;
+                bytes += entry.size();
+                fits
+            });
+        let entries = entries.cloned().collect();
+        self.send_in_term(TermMessage::Entries { to, after, entries });
+    }
+
+    /// Sends the next part of a snapshot, which stays here until the other member has all of it.
+    fn lend(&mut self, to: u32, fetch: &Fetch) {
+        let known = || {
+            self.lent
+                .get(&to)
+                .into_iter()
+                .chain(&self.log.base)
+                .chain(self.lent.values())
+        };
+        let begun = fetch
+            .begun
+            .and_then(|(file, offset)| Some((known().find(|it| it.file == Some(file))?, offset)));
+        let is_useful = |it: &&Snapshot| {
+            it.file.is_some() && it.last.index >= self.log.covered().max(fetch.after)
+        };
+        let chosen = begun.or_else(|| Some((known().find(is_useful)?, 0)));
+        let Some((
+            snapshot @ &Snapshot {
+                file: Some(file), ..
+            },
+            offset,
+        )) = chosen
+        else {
+            self.applier.borrowers.insert(to);
+            // If no snapshot can be made here, silence makes that member ask another.
+            if !self.applier.has_failed_to_compact() {
+                self.send_in_term(TermMessage::Wait(to));
+            }
+            return;
+        };
+        let part = Part {
+            file,
+            offset,
+            len: length(file.len.saturating_sub(offset))
+                .min(fetch.bytes.min(self.config.part_bytes * IDLE_FACTOR)),
+            to,
+            snapshot: (offset == 0).then(|| Box::new(snapshot.clone())),
+        };
+        if self
+            .lent
+            .get(&to)
+            .is_none_or(|lent| lent.file != Some(file))
+        {
+            self.lent.insert(to, snapshot.clone());
+        }
+        self.outputs.push_back(Output::ReadPart(part));
+    }
+
+    /// These are the bytes of an [`Output::ReadPart`]. If they can't be read, do nothing: the other member asks somebody else.
+    pub fn on_part_read(&mut self, part: Part, bytes: Bytes) {
+        let Part {
+            file,
+            offset,
+            to,
+            snapshot,
+            ..
+        } = part;
+        self.send(&Message::Part {
+            to,
+            snapshot,
+            file,
+            offset,
+            bytes,
+        });
+    }
+
+    pub(super) fn on_wait(&mut self, now: Duration) {
+        let fetching = &mut self.fetching;
+        fetching.wait = (fetching.wait * 2).clamp(WAIT.0, WAIT.1);
+        (fetching.asked, fetching.due) = (None, now + fetching.wait);
+    }
+
+    pub(super) fn on_entries(&mut self, now: Duration, after: Position, entries: Vec<Entry>) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        if following.is_matched && (after != self.log.last() || entries.is_empty()) {
+            return;
+        }
+        if after.index < self.applier.applied.max(self.log.covered()) {
+            return self.diverge();
+        }
+        if !self.log.contains(after) {
+            return;
+        }
+        following.is_matched = true;
+        self.fetching.on_answer(now);
+        self.fetching.download.take_if(|it| !it.is_writing);
+        if after != self.log.last() {
+            self.save(Change::Truncate(after.index));
+        }
+        for entry in entries {
+            self.save(Change::Append(entry));
+        }
+    }
+
+    pub(super) fn on_part(
+        &mut self,
+        now: Duration,
+        from: u32,
+        snapshot: Option<Snapshot>,
+        (file, offset): (File, u64),
+        bytes: Bytes,
+    ) {
+        if !self.has_to_fetch()
+            || self.fetching.donor != Some(from)
+            || self.fetching.asked.is_none()
+        {
+            return;
+        }
+        if let Some(snapshot) = snapshot {
+            self.fetching.download = Some(Download {
+                snapshot,
+                file,
+                offset: 0,
+                is_writing: false,
+            });
+        }
+        if let Some(download) = &mut self.fetching.download
+            && (download.file, download.offset) == (file, offset)
+            && offset + bytes.len() as u64 <= file.len
+        {
+            (download.offset, download.is_writing) = (offset + bytes.len() as u64, true);
+            self.fetching.on_answer(now);
+            self.outputs.push_back(Output::WritePart {
+                file,
+                offset,
+                bytes,
+            });
+        }
+    }
+
+    /// An [`Output::WritePart`] is done. If it has failed, the snapshot is fetched anew, from another member if there is one.
+    pub fn on_part_written(&mut self, now: Duration, is_written: bool) {
+        let fetching = &mut self.fetching;
+        match &mut fetching.download {
+            Some(download) if is_written => download.is_writing = false,
+            _ => {
+                (fetching.download, fetching.asked, fetching.due) =
+                    (None, Some(now), now + TIMEOUT);
+            }
+        }
+        self.advance(now);
+    }
+
+    /// Makes a snapshot that has arrived the base of the log.
+    pub(super) fn install(&mut self) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        let is_idle = self.applier.is_idle();
+        let Some(Download { snapshot, .. }) = self
+            .fetching
+            .download
+            .take_if(|it| it.is_complete() && is_idle)
+        else {
+            return;
+        };
+        let (last, own) = (snapshot.last, self.log.last());
+        let is_known = self.log.contains(last)
+            || following.is_matched && self.log.base.is_some() && own.index >= last.index;
+        let is_past_stall = self.applier.stall.is_some() && last.index > self.applier.applied;
+        if is_known && !is_past_stall || last > self.tail.end() {
+            return;
+        }
+        if last.index < self.applier.applied {
+            self.diverge();
+        }
+        if let Phase::Following(following) = &mut self.phase {
+            following.is_matched = true;
+        }
+        self.rebase(Some(snapshot));
+        self.load();
+    }
+}

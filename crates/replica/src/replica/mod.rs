@@ -1,0 +1,597 @@
+//! The replica's state machine: handles messages, membership changes and stored records, and returns what to send, store and answer.
+
+mod applying;
+mod catching_up;
+mod digests;
+mod reads;
+mod status;
+mod terms;
+mod voters;
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::mem::{replace, take};
+use core::time::Duration;
+
+use crate::batch::{self, Batch};
+use crate::election::Ballot;
+use crate::following::{Following, Tail};
+use crate::lease::Leases;
+use crate::log::{Change, Entry, EntryKind, File, Log, Record, Snapshot, Term, Trust, length};
+use crate::message::{Hello, Message, TermMessage};
+use crate::output::Output;
+use crate::{Config, State};
+use applying::Applier;
+pub use applying::Compaction;
+use catching_up::Fetching;
+use digests::Recent;
+pub use status::Status;
+use terms::Discovery;
+
+/// Payload bytes that fill a message.
+const MESSAGE_BYTES: usize = 32 << 10;
+
+/// The log of a replica whose state can't keep up takes this many buffers more than usual.
+const UNAPPLIED_BUFFERS: usize = 8;
+
+#[derive(Debug)]
+enum Phase {
+    /// The ring has just broken, or this member isn't in the group.
+    Detached,
+    /// The members exchange hellos.
+    Discovering(Discovery),
+    /// A member has proposed a term.
+    Voting(Box<Ballot>),
+    Following(Box<Following>),
+}
+
+/// The records that are being stored.
+#[derive(Debug, Default)]
+struct Saves {
+    /// The numbers of the last record, and of the last one that is stored.
+    issued: u64,
+    done: u64,
+    pending: VecDeque<Save>,
+    /// The size of the entries in them.
+    bytes: usize,
+}
+
+#[derive(Debug)]
+struct Save {
+    bytes: usize,
+    /// The term whose log this member then has, and up to which index.
+    stores: Option<(Term, u64)>,
+    /// The snapshot that the disk needs until then.
+    replaces: Option<File>,
+}
+
+/// The commands of this process.
+#[derive(Debug, Default)]
+struct Commands {
+    /// Random number of this process.
+    incarnation: u64,
+    /// The uncommitted ones, of which the last has the number `last`. `None` if withdrawn.
+    pending: VecDeque<Option<Vec<u8>>>,
+    last: u64,
+    /// Number of the last one that was sent.
+    sent: u64,
+    /// The next batch: the number of its first command, and the payloads.
+    first: u64,
+    payloads: Vec<u8>,
+}
+
+impl Commands {
+    /// Returns the number of the first uncommitted command.
+    fn awaited(&self) -> u64 {
+        self.last + 1 - self.pending.len() as u64
+    }
+
+    fn get(&mut self, number: u64) -> Option<&mut Option<Vec<u8>>> {
+        let at = number.checked_sub(self.awaited())?;
+        self.pending.get_mut(length(at))
+    }
+}
+
+/// A replica of a [`State`]. Drain [`Replica::poll_output`] after each call. Times are relative to any fixed moment.
+#[derive(Debug)]
+pub struct Replica<S> {
+    config: Config,
+    random: u64,
+    state: S,
+    log: Log,
+    tail: Tail,
+    saves: Saves,
+    applier: Applier,
+    fetching: Fetching,
+    /// The snapshots that other members are fetching.
+    lent: BTreeMap<u32, Snapshot>,
+    digests: Recent,
+    /// The latest voters, and the last ones reported to the caller.
+    voters: BTreeSet<u32>,
+    reported_voters: BTreeSet<u32>,
+    /// Requested changes: true to add a voter, false to remove it.
+    requested_changes: BTreeMap<u32, bool>,
+    members: BTreeSet<u32>,
+    hellos: BTreeMap<u32, Hello>,
+    phase: Phase,
+    /// When to begin again unless a term is established, and how often that has happened in a row.
+    retry_at: Duration,
+    failed_attempts: u32,
+    commands: Commands,
+    /// Reads that wait for a barrier.
+    reads: Vec<u64>,
+    barriers: u64,
+    leases: Leases,
+    outputs: VecDeque<Output>,
+}
+
+impl<S: State> Replica<S> {
+    /// Creates a replica from its stored log. `state` is that of [`Log::snapshot`], or the initial one.
+    pub fn new(config: Config, log: Log, state: S, now: Duration) -> Self {
+        let voters = log.voters().unwrap_or(&config.voters).clone();
+        // A removed voter may hold a lease unless the removal is committed, which requires that it has stored the removal, too.
+        let all = &log.past_voters() | &voters;
+        let others = all.into_iter().filter(|node| *node != config.me);
+        let mut applier = Applier::default();
+        applier.reset(&log, config.commands);
+        let mut replica = Self {
+            leases: Leases::new(config.lease, now, others),
+            random: config.seed | 1,
+            config,
+            state,
+            log,
+            tail: Tail::default(),
+            saves: Saves::default(),
+            applier,
+            fetching: Fetching::default(),
+            lent: BTreeMap::new(),
+            digests: Recent::default(),
+            voters,
+            reported_voters: BTreeSet::new(),
+            requested_changes: BTreeMap::new(),
+            members: BTreeSet::new(),
+            hellos: BTreeMap::new(),
+            phase: Phase::Detached,
+            retry_at: Duration::ZERO,
+            failed_attempts: 0,
+            commands: Commands::default(),
+            reads: Vec::new(),
+            barriers: 0,
+            outputs: VecDeque::new(),
+        };
+        replica.forget_commands();
+        replica
+    }
+
+    /// Returns the next output. Commands issued since the last call share a message.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        if self.outputs.is_empty() {
+            self.send_commands();
+        }
+        // The state may have been dropped since a read was granted.
+        while let Some(Output::Read(number)) = self
+            .outputs
+            .pop_front_if(|it| matches!(it, Output::Read(_)) && self.applier.is_void)
+        {
+            self.reads.push(number);
+        }
+        let output = self.outputs.pop_front();
+        output.or_else(|| self.compaction().map(Output::Compact))
+    }
+
+    /// Returns the state on this node, which may lag behind; `None` while it waits for a snapshot in place of a wrong one.
+    pub fn state(&self) -> Option<&S> {
+        (!self.applier.is_void).then_some(&self.state)
+    }
+
+    /// Returns the state, to save or load it.
+    pub fn state_mut(&mut self) -> &mut S {
+        &mut self.state
+    }
+
+    /// Returns the number of entries that the state has.
+    pub fn applied(&self) -> u64 {
+        self.applier.applied
+    }
+
+    /// Returns true if this replica has caught up with a term that a majority follows.
+    pub fn serves(&self) -> bool {
+        let has_caught_up = |it: &Following| it.is_matched && self.applier.applied >= it.first;
+        matches!(&self.phase, Phase::Following(following) if has_caught_up(following))
+            && !self.applier.is_void
+    }
+
+    /// Returns the snapshots that are still needed, some more than once.
+    pub fn files(&self) -> impl Iterator<Item = File> {
+        let lent = self.lent.values().filter_map(|it| it.file);
+        let replaced = self.saves.pending.iter().filter_map(|it| it.replaces);
+        let download = self.fetching.download.as_ref().map(|it| it.file);
+        self.log
+            .file()
+            .into_iter()
+            .chain(lent)
+            .chain(replaced)
+            .chain(download)
+    }
+
+    /// Issues a command. Returns its number, under which it is answered once it is committed. It is resent after each change of
+    /// membership, but applied only once.
+    pub fn command(&mut self, payload: Vec<u8>) -> u64 {
+        self.commands.last += 1;
+        self.commands.pending.push_back(Some(payload));
+        if matches!(self.phase, Phase::Following(_)) {
+            self.send_command(self.commands.last);
+        }
+        self.commands.last
+    }
+
+    /// Returns the number of the first command that isn't committed yet. One before it that got no answer never will.
+    pub fn first_pending(&self) -> u64 {
+        self.commands.awaited()
+    }
+
+    /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
+    pub fn withdraw(&mut self, number: u64) -> bool {
+        let is_unsent = number > self.commands.sent;
+        if let Some(payload) = self.commands.get(number).filter(|_| is_unsent) {
+            *payload = None;
+        }
+        is_unsent
+    }
+
+    /// The ring has broken: call this when its transitional configuration begins, or when events were missed. Messages are ignored
+    /// until the next membership.
+    pub fn on_break(&mut self) {
+        if let Phase::Following(following) = replace(&mut self.phase, Phase::Detached) {
+            self.reads
+                .extend(following.barrier.into_iter().flat_map(|it| it.reads));
+            // The latest change may not have reached the log.
+            self.voters
+                .clone_from(self.log.voters().unwrap_or(&self.config.voters));
+        }
+        self.leases.end();
+        self.fetching.on_break();
+        // They are resent in the next term.
+        self.commands.payloads.clear();
+    }
+
+    /// The group has these members. Call this after each change of the ring, even if they are the same, and after each change within
+    /// a ring.
+    pub fn on_members(&mut self, now: Duration, members: &BTreeSet<u32>) {
+        self.on_break();
+        self.members.clone_from(members);
+        self.hellos.clear();
+        if members.contains(&self.config.me) {
+            self.discover(now, None);
+        }
+    }
+
+    /// Returns when to call [`Replica::on_timeout`], unless another call comes first.
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let lease = match &self.phase {
+            Phase::Following(it) if it.is_established() && it.committed < it.majority => {
+                self.leases.next_expiry()
+            }
+            _ => None,
+        };
+        let times = [
+            lease,
+            self.term_timeout(),
+            self.fetch_timeout(),
+            self.apply_timeout(),
+            self.digests.due,
+        ];
+        times.into_iter().flatten().min()
+    }
+
+    /// The deadline of [`Replica::poll_timeout`] has passed.
+    pub fn on_timeout(&mut self, now: Duration) {
+        self.on_apply_timeout(now);
+        self.on_term_timeout(now);
+        self.send_digests(now);
+        self.advance(now);
+    }
+
+    /// Handles a message of a member.
+    pub fn on_message(&mut self, now: Duration, from: u32, message: &[u8]) {
+        if matches!(self.phase, Phase::Detached) || !self.members.contains(&from) {
+            return;
+        }
+        let followed = match &self.phase {
+            Phase::Following(following) => Some(following.term),
+            _ => None,
+        };
+        match Message::from_bytes(message) {
+            Some(Message::Hello(hello)) => self.on_hello(now, from, hello),
+            Some(Message::Proposal(proposal)) => self.on_proposal(now, from, proposal),
+            Some(Message::Promised { term, is_witness }) => {
+                self.on_promised(now, from, term, is_witness);
+            }
+            Some(Message::Restart(id, reason)) => self.on_restart(now, id, reason),
+            Some(Message::Commands(id, batch)) if id == self.log.history.id => {
+                self.fetching.commands_at = Some(now);
+                self.append(EntryKind::Commands(batch));
+            }
+            Some(Message::During(term, message)) if followed == Some(term) => {
+                self.on_term_message(now, from, message);
+            }
+            Some(Message::During(term, TermMessage::Stored(_))) => self.on_other_term(from, term),
+            Some(Message::Part {
+                to,
+                snapshot,
+                file,
+                offset,
+                bytes,
+            }) if to == self.config.me => {
+                self.on_part(now, from, snapshot.map(|it| *it), (file, offset), bytes);
+            }
+            _ => {}
+        }
+        self.advance(now);
+    }
+
+    fn on_term_message(&mut self, now: Duration, from: u32, message: TermMessage) {
+        let me = self.config.me;
+        match message {
+            TermMessage::Stored(index) => self.on_stored(from, index),
+            TermMessage::Barrier { number, lease } => self.on_barrier(now, from, number, lease),
+            TermMessage::BarrierAck { node, number } if node == me => {
+                self.on_barrier_ack(now, from, number);
+            }
+            TermMessage::Voters { after, voters } => self.on_voters(after, voters),
+            TermMessage::Panicked(index) => self.on_panicked(from, index),
+            TermMessage::Digests(digests) => self.on_digests(from, &digests),
+            TermMessage::Fetch(fetch) => self.on_fetch(from, &fetch),
+            TermMessage::Entries { to, after, entries } if to == me => {
+                self.on_entries(now, after, entries);
+            }
+            TermMessage::Wait(to) if to == me => self.on_wait(now),
+            TermMessage::BarrierAck { .. } | TermMessage::Entries { .. } | TermMessage::Wait(_) => {
+            }
+        }
+    }
+
+    /// All records up to this one are stored.
+    pub fn on_saved(&mut self, now: Duration, id: u64) {
+        while self.saves.done < id
+            && let Some(save) = self.saves.pending.pop_front()
+        {
+            self.saves.done += 1;
+            self.saves.bytes -= save.bytes;
+            if let (Phase::Following(following), Some((term, index))) =
+                (&mut self.phase, save.stores)
+                && following.term == term
+            {
+                following.saved = index;
+            }
+        }
+        self.send_promise(now);
+        self.advance(now);
+    }
+
+    /// Adds the next entry of the term.
+    fn append(&mut self, kind: EntryKind) {
+        if let Phase::Following(following) = &self.phase {
+            let term = following.term;
+            self.tail.push(Entry { term, kind });
+        }
+    }
+
+    fn on_stored(&mut self, from: u32, index: u64) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        if from == self.config.me {
+            following.delivered = index;
+        } else if self
+            .lent
+            .get(&from)
+            .is_some_and(|it| it.last.index <= index)
+        {
+            self.lent.remove(&from);
+        }
+        following.on_stored(from, index, &self.voters);
+        if following.is_established() {
+            self.failed_attempts = 0;
+        }
+    }
+
+    /// Takes all steps of the term that have become possible.
+    fn advance(&mut self, now: Duration) {
+        self.install();
+        self.fill_log();
+        self.commit(now);
+        self.report_stored();
+        self.fetch(now);
+    }
+
+    /// Returns true if the log may take more entries.
+    fn has_room(&self) -> bool {
+        self.saves.bytes < self.config.buffer_bytes && !self.is_left_behind()
+    }
+
+    /// Returns true if the others have gone on for long while the state waits in front of a command. Only their snapshot helps then.
+    fn is_left_behind(&self) -> bool {
+        let is_long =
+            self.log.bytes() > self.log_bytes() + self.config.buffer_bytes * UNAPPLIED_BUFFERS;
+        let Phase::Following(following) = &self.phase else {
+            return false;
+        };
+        let ahead = self
+            .voters
+            .iter()
+            .filter(|node| following.stored_by(**node) > self.log.last().index);
+        self.applier.stall.is_some() && is_long && ahead.count() > self.voters.len() / 2
+    }
+
+    /// Moves the tail to the log. What has to wait is bounded: committed entries can be fetched later.
+    fn fill_log(&mut self) {
+        let Phase::Following(following) = &self.phase else {
+            return;
+        };
+        let (first, majority) = (following.first, following.majority);
+        if following.is_matched && self.log.base.is_some() {
+            while self.tail.before().index < self.log.last().index && self.tail.pop().is_some() {}
+            while self.tail.before() == self.log.last()
+                && self.has_room()
+                && let Some(entry) = self.tail.pop()
+            {
+                self.save(Change::Append(entry));
+            }
+            // Sound logs have agreed on this term, so its beginning has all that was committed before.
+            if self.log.trust != Trust::Sound && self.log.last().index >= first {
+                self.save(Change::Trust(self.log.history, Trust::Sound));
+            }
+        }
+        let download = self.fetching.download.as_ref();
+        let limit = download.map_or(0, |it| length(it.file.len) / 2);
+        let limit = limit.max(self.config.buffer_bytes);
+        while self.tail.bytes > limit
+            && self.tail.before().index < majority
+            && self.tail.pop().is_some()
+        {}
+    }
+
+    /// Commits the entries that a majority and all lease holders have stored.
+    fn commit(&mut self, now: Duration) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        let holders = self.leases.holders(now);
+        let index = holders.fold(following.majority, |index, node| {
+            index.min(following.stored_by(node))
+        });
+        // An entry of an earlier term is committed only together with one of this term: a log without that one can't win the next vote.
+        if index >= following.first {
+            following.committed = following.committed.max(index);
+        }
+        let until = following.committed.min(self.log.last().index);
+        if following.is_matched && until > self.applier.applied {
+            self.apply(now, until);
+        }
+        self.propose_voters();
+        self.answer_reads(now);
+    }
+
+    /// Reports what is stored, one message at a time: the next one covers everything stored meanwhile.
+    fn report_stored(&mut self) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        let is_news = following.saved > following.reported && following.saved >= following.first;
+        if is_news && following.is_matched && following.delivered == following.reported {
+            following.reported = following.saved;
+            let index = following.saved;
+            self.send_in_term(TermMessage::Stored(index));
+        }
+    }
+
+    /// Returns the replies of this process's commands that have been applied.
+    fn answer(&mut self) {
+        let (me, incarnation) = (self.config.me, self.commands.incarnation);
+        let sessions = &self.applier.sessions;
+        for number in
+            self.commands.awaited()..=sessions.last(me, incarnation).min(self.commands.last)
+        {
+            self.commands.pending.pop_front();
+            if let Some(reply) = sessions.answer(me, incarnation, number).cloned() {
+                self.outputs.push_back(Output::Answer { number, reply });
+            }
+        }
+    }
+
+    /// Begins a new session.
+    fn forget_commands(&mut self) {
+        self.commands = Commands {
+            incarnation: self.random(),
+            ..Commands::default()
+        };
+    }
+
+    fn resend_commands(&mut self) {
+        for number in self.commands.awaited()..=self.commands.last {
+            self.send_command(number);
+        }
+    }
+
+    /// Adds a command to the next batch. It must follow the last one there.
+    fn send_command(&mut self, number: u64) {
+        let commands = &mut self.commands;
+        if commands.payloads.is_empty() {
+            commands.first = number;
+        }
+        let payload = &commands.pending[length(number - commands.awaited())];
+        batch::push(&mut commands.payloads, payload.as_deref());
+        commands.sent = commands.sent.max(number);
+        if commands.payloads.len() > MESSAGE_BYTES {
+            self.send_commands();
+        }
+    }
+
+    /// Sends the commands issued since the last message.
+    fn send_commands(&mut self) {
+        let commands = &mut self.commands;
+        if !commands.payloads.is_empty() {
+            let batch = Batch {
+                node: self.config.me,
+                incarnation: commands.incarnation,
+                first: commands.first,
+                awaited: commands.awaited().min(commands.first),
+                payloads: take(&mut commands.payloads).into(),
+            };
+            self.send(&Message::Commands(self.log.history.id, batch));
+        }
+    }
+
+    fn send(&mut self, message: &Message) {
+        self.outputs.push_back(Output::Send(message.to_bytes()));
+    }
+
+    fn send_in_term(&mut self, message: TermMessage) {
+        if let Phase::Following(following) = &self.phase {
+            self.send(&Message::During(following.term, message));
+        }
+    }
+
+    fn save(&mut self, change: Change) {
+        let bytes = match &change {
+            Change::Append(entry) => entry.size(),
+            _ => 0,
+        };
+        let record = Record(change);
+        self.log.replay(record.clone());
+        self.issue(record, bytes, None);
+    }
+
+    /// Replaces the log's snapshot.
+    fn rebase(&mut self, base: Option<Snapshot>) {
+        let replaces = self.log.file();
+        self.log.rebase(base);
+        self.issue(self.log.to_record(), 0, replaces);
+    }
+
+    fn issue(&mut self, record: Record, bytes: usize, replaces: Option<File>) {
+        let stores = match &self.phase {
+            Phase::Following(it) if it.is_matched => Some((it.term, self.log.last().index)),
+            _ => None,
+        };
+        self.saves.pending.push_back(Save {
+            bytes,
+            stores,
+            replaces,
+        });
+        self.saves.bytes += bytes;
+        self.saves.issued += 1;
+        let id = self.saves.issued;
+        self.outputs.push_back(Output::Save { id, record });
+    }
+
+    /// Returns the next random number, by xorshift64*.
+    fn random(&mut self) -> u64 {
+        self.random ^= self.random >> 12;
+        self.random ^= self.random << 25;
+        self.random ^= self.random >> 27;
+        self.random.wrapping_mul(0x2545_F491_4F6C_DD1D)
+    }
+}

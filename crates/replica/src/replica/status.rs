@@ -1,0 +1,100 @@
+//! What a replica is doing, and whom it waits for.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use super::{Phase, Replica};
+use crate::election::Obstacle;
+use crate::log::Trust;
+use crate::output::Culprit;
+use crate::{Failure, State};
+
+/// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Status {
+    /// True if it has caught up with a term that a majority follows.
+    pub serves: bool,
+    /// Why no term can begin.
+    pub obstacle: Option<Obstacle>,
+    /// The nodes of which a majority must store a command.
+    pub voters: BTreeSet<u32>,
+    /// The nodes that run a replica and are on this node's ring.
+    pub members: BTreeSet<u32>,
+    /// The voters that the next step waits for, while no majority has taken it.
+    pub awaited: BTreeSet<u32>,
+    /// The index of the last entry that the state has.
+    pub applied: u64,
+    /// The index of the last entry that is known to be committed.
+    pub committed: u64,
+    /// The number of commands that the state has.
+    pub commands: u64,
+    /// For each voter and member, the number of entries that it hasn't stored in this term.
+    pub lag: BTreeMap<u32, u64>,
+    /// Whether this log still has all that it has acknowledged.
+    pub trust: Trust,
+    /// The size of the entries in memory, in bytes.
+    pub log_bytes: u64,
+    /// The size of the last snapshot, in bytes.
+    pub snapshot_bytes: u64,
+    /// The bytes so far and the size of a snapshot that it is fetching.
+    pub fetching: Option<(u64, u64)>,
+    /// The command that it can't apply.
+    pub stall: Option<(Culprit, Failure)>,
+    /// The members on which a command has had another effect, with the first such command.
+    pub differences: BTreeMap<u32, Culprit>,
+}
+
+impl<S: State> Replica<S> {
+    /// Returns why no term can begin. Unlike [`Replica::status`], this takes no time during a term.
+    pub fn obstacle(&self) -> Option<Obstacle> {
+        self.election()?.needs_all(self.config.is_volatile).err()
+    }
+
+    /// Returns its condition.
+    pub fn status(&self) -> Status {
+        let mut status = Status {
+            serves: self.serves(),
+            obstacle: self.obstacle(),
+            voters: self.voters.clone(),
+            members: self.members.clone(),
+            awaited: &self.voters - &self.members,
+            applied: self.applier.applied,
+            committed: self.applier.applied,
+            commands: self.applier.sessions.commands,
+            lag: BTreeMap::new(),
+            trust: self.log.trust,
+            log_bytes: (self.log.bytes() + self.tail.bytes) as u64,
+            snapshot_bytes: self.log.file().map_or(0, |file| file.len),
+            fetching: self
+                .fetching
+                .download
+                .as_ref()
+                .map(|it| (it.offset, it.file.len)),
+            stall: self.applier.stall.clone(),
+            differences: self.digests.differences.clone(),
+        };
+        match &self.phase {
+            Phase::Voting(ballot) => status.awaited = ballot.awaited(),
+            Phase::Following(following) => {
+                let end = self.tail.end().index;
+                let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
+                status.lag = self.voters.union(&self.members).map(lag).collect();
+                status.committed = status.committed.max(following.committed);
+                let is_awaited = |node: &&u32| {
+                    following.majority < end && following.stored_by(**node) <= following.majority
+                };
+                status.awaited = self.voters.iter().filter(is_awaited).copied().collect();
+                if status.awaited.is_empty() && status.applied < status.committed {
+                    status.awaited.insert(self.config.me);
+                }
+            }
+            Phase::Discovering(_) | Phase::Detached => {
+                if let Some(election) = self.election() {
+                    status.voters.clone_from(election.voters());
+                    status.awaited = election.awaited();
+                }
+            }
+        }
+        status
+    }
+}

@@ -1,0 +1,205 @@
+//! Replicas on a model of the ring, checked for linearizability: random schedules, and stories of operators.
+
+mod operators;
+mod world;
+
+use std::collections::BTreeSet;
+
+use ringwright_replica::Trust;
+use world::{Disk, POISON, World};
+
+/// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED` sets the first.
+const SCHEDULES: u64 = 1500;
+
+struct Schedule {
+    world: World,
+    /// Whether voters are added and removed. Otherwise a minority of the disks is damaged, again and again.
+    changes: bool,
+    /// A backup of each disk.
+    backups: Vec<Disk>,
+}
+
+impl Schedule {
+    fn minority(&self) -> usize {
+        (self.world.hosts.len() - 1) / 2
+    }
+
+    /// Partitions the running hosts into rings. One of them may be paused meanwhile: it stays in its old ring, cut off from all others,
+    /// which form theirs without it.
+    fn partition(&mut self, parts: usize, paused: usize) {
+        let world = &mut self.world;
+        let mut rings = vec![BTreeSet::new(); parts];
+        for at in 0..world.hosts.len() {
+            if world.hosts[at].replica.is_some() && at != paused {
+                rings[world.random(parts)].insert(at);
+            }
+        }
+        for ring in rings.iter().filter(|ring| !ring.is_empty()) {
+            world.form_ring(ring);
+        }
+    }
+
+    /// Crashes a host, and damages its disk in a way that a program notices.
+    fn damage(&mut self, at: usize) {
+        let world = &mut self.world;
+        world.crash(at);
+        let (kind, kept) = (
+            world.random(3),
+            world.random(world.hosts[at].disk.records.len() + 1),
+        );
+        let disk = &mut world.hosts[at].disk;
+        match kind {
+            0 => *disk = Disk::default(),
+            1 => {
+                disk.records.truncate(kept);
+                disk.doubt(Trust::Damaged);
+            }
+            _ => {
+                disk.clone_from(&self.backups[at]);
+                disk.doubt(Trust::Copied);
+            }
+        }
+    }
+
+    fn fail(&mut self) {
+        let count = self.world.hosts.len();
+        let at = self.world.random(count);
+        // Nothing is lost before the first term, so there is nothing to repair it from.
+        let may_damage = !self.changes && at < self.minority() && self.world.known > 0;
+        let world = &mut self.world;
+        match (world.random(14), world.hosts[at].replica.is_some()) {
+            (0, _) => {
+                // All other hosts restart while this one is paused.
+                for other in (0..count).filter(|other| *other != at) {
+                    world.crash(other);
+                    world.start(other);
+                }
+                return self.partition(1, at);
+            }
+            (1..=3, true) => world.crash(at),
+            (4..=6, true) if may_damage => self.damage(at),
+            (7, true) => world.hosts[at].hangs ^= true,
+            (8, true) => return world.hosts[at].is_full ^= true,
+            (9, true) => return self.backups[at].clone_from(&world.hosts[at].disk),
+            (0..=10, false) => world.start(at),
+            _ => {}
+        }
+        let (parts, paused) = (1 + self.world.random(2), self.world.random(count * 3));
+        self.partition(parts, paused);
+    }
+
+    fn request(&mut self, at: usize, kind: usize) {
+        let world = &mut self.world;
+        let (node, votes) = (world.random(world.hosts.len()), world.random(2) == 0);
+        let (has_company, is_poison) = (world.random(4) == 0, world.random(60) == 0);
+        match &mut world.hosts[at].replica {
+            Some(replica) if kind == 21 && self.changes => {
+                replica.change_voter(u32::try_from(node).unwrap(), votes);
+            }
+            _ if kind > 6 => world.read(at),
+            _ => {
+                world.command(at, is_poison.then_some(POISON));
+                if has_company {
+                    world.command(at, None);
+                }
+            }
+        }
+        world.handle_outputs(at);
+    }
+
+    /// The majority with sound disks serves, while each other host hangs, has a full disk, or goes on.
+    fn check_majority(&mut self) {
+        let (minority, world) = (self.minority(), &mut self.world);
+        for at in 0..world.hosts.len() {
+            if world.hosts[at].replica.is_none() {
+                world.start(at);
+            }
+            let kind = if at < minority { world.random(3) } else { 0 };
+            (world.hosts[at].hangs, world.hosts[at].is_full) = (kind == 1, kind == 2);
+        }
+        world.form_ring(&(0..world.hosts.len()).collect());
+        world.command(minority, None);
+        world.handle_outputs(minority);
+        let is_served = |world: &World| world.hosts[minority].commands.is_empty();
+        world.run(is_served);
+        assert!(
+            is_served(world),
+            "the majority waits:\n{}",
+            world.describe()
+        );
+    }
+}
+
+fn play(seed: u64) -> World {
+    let count = [3, 3, 4, 5][usize::try_from(seed % 4).unwrap()];
+    let mut schedule = Schedule {
+        world: World::new(seed, count),
+        changes: seed.is_multiple_of(3),
+        backups: vec![Disk::default(); count],
+    };
+    let is_founded = seed % 8 < 6;
+    if is_founded {
+        schedule.world.run(|_| false);
+    }
+    let fail_every = 60 + schedule.world.random(500);
+    for _ in 0..4000 {
+        let world = &mut schedule.world;
+        world.now += u32::try_from(world.random(5)).unwrap();
+        let at = world.random(count);
+        match world.random(fail_every) {
+            0 => schedule.fail(),
+            kind @ 1..=21 => schedule.request(at, kind),
+            _ => _ = world.step(at),
+        }
+    }
+    if is_founded && !schedule.changes {
+        schedule.check_majority();
+    }
+    let mut world = schedule.world;
+    world.connect(0..count);
+    for (at, host) in world.hosts.iter().enumerate() {
+        let is_answered = host.commands.is_empty() && host.reads.is_empty();
+        assert!(is_answered, "host {at} waits:\n{}", world.describe());
+        assert_eq!(
+            world.list_of(at),
+            Some(&world.list),
+            "host {at}:\n{}",
+            world.describe()
+        );
+    }
+    let once: BTreeSet<_> = world.list.iter().collect();
+    assert_eq!(once.len(), world.list.len(), "a command was applied twice");
+    assert!(
+        !once.contains(&POISON),
+        "a command that has panicked has left its trace"
+    );
+    assert!(
+        schedule.changes || world.voters.len() < 2,
+        "{:?}",
+        world.voters
+    );
+    world
+}
+
+#[test]
+fn every_schedule_is_linearizable() {
+    let number = |name, usually| std::env::var(name).map_or(usually, |it| it.parse().unwrap());
+    let (first, count) = (
+        number("RINGWRIGHT_SEED", 0),
+        number("RINGWRIGHT_SCHEDULES", SCHEDULES),
+    );
+    let (mut answered, mut from_leases, mut loads) = (0, 0, 0);
+    for seed in first..first + count {
+        let world = std::panic::catch_unwind(|| play(seed)).unwrap_or_else(|panic| {
+            eprintln!("in schedule {seed}");
+            std::panic::resume_unwind(panic);
+        });
+        answered += world.answered as u64;
+        from_leases += world.from_leases as u64;
+        loads += world.loads as u64;
+    }
+    println!(
+        "{answered} commands and reads answered, {from_leases} of them under leases; {loads} snapshots loaded"
+    );
+    assert!(answered > count * 20 && from_leases > count && loads > count * 3);
+}

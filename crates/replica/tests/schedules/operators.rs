@@ -1,0 +1,101 @@
+//! What operators do, and damage that no log shows.
+
+use ringwright_replica::{Obstacle, Stranger};
+
+use crate::world::{Disk, World};
+
+/// Returns three hosts that have committed three commands.
+fn running(seed: u64) -> World {
+    let mut world = World::new(seed, 3);
+    assert!((0..3).all(|at| world.commits(at)));
+    world
+}
+
+fn obstacle(world: &World, at: usize) -> Option<Obstacle> {
+    world.hosts[at].replica.as_ref()?.obstacle()
+}
+
+#[test]
+fn a_disk_of_another_installation_stops_only_its_own_replica() {
+    for seed in 0..60 {
+        let (mut world, mut earlier) = (running(seed), running(seed + 100));
+        for _ in 0..seed % 5 {
+            earlier.connect(0..3);
+        }
+        let at = usize::try_from(seed % 3).unwrap();
+        world.crash(at);
+        (world.hosts[at].disk, world.is_lossy) = (earlier.hosts[at].disk.clone(), true);
+        world.connect(0..3);
+        assert_eq!(world.hosts[at].stranger, Some(Stranger::Unrelated));
+        assert!(world.commits((at + 1) % 3));
+        assert_eq!(world.list_of((at + 2) % 3).unwrap()[..3], world.list);
+    }
+}
+
+#[test]
+fn after_a_majority_is_gone_an_operator_decides_and_shuts_it_out() {
+    for seed in 0..60 {
+        let mut world = running(seed);
+        world.connect([1, 2]);
+        assert!(world.commits(1));
+        world.connect([0]);
+        assert_eq!(obstacle(&world, 0), Some(Obstacle::NoMajority));
+        world.is_lossy = true;
+        world.hosts[0].replica.as_mut().unwrap().force([0].into());
+        assert!(world.commits(0));
+        let list = world.list_of(0).cloned();
+        world.connect(0..3);
+        assert_eq!(
+            [1, 2].map(|at| world.hosts[at].stranger),
+            [Some(Stranger::ShutOut); 2]
+        );
+        // With an empty disk it may join again.
+        world.hosts[1].disk = Disk::default();
+        world.connect(0..2);
+        assert_eq!(world.list_of(1).cloned(), list);
+        assert!(world.commits(1));
+    }
+}
+
+#[test]
+fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
+    for seed in 0..60 {
+        let mut world = running(seed);
+        for at in [1, 2] {
+            world.crash(at);
+            world.hosts[at].disk = Disk::default();
+        }
+        world.connect(0..3);
+        assert!((0..3).all(|at| obstacle(&world, at) == Some(Obstacle::TooDamaged)));
+        world.hosts[2]
+            .replica
+            .as_mut()
+            .unwrap()
+            .force([0, 1, 2].into());
+        world.handle_outputs(2);
+        assert!(world.commits(1));
+        assert_eq!(world.list_of(2).unwrap().len(), 4);
+    }
+}
+
+/// The virtual machine of host 1 is reverted, which nothing on its disk shows. It then commits with host 2, which has missed a command.
+#[test]
+fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
+    for seed in 0..200 {
+        let mut world = running(seed);
+        let before = world.hosts[1].disk.clone();
+        world.connect([0, 1]);
+        assert!(world.commits(0));
+        world.crash(1);
+        (world.hosts[1].disk, world.is_lossy) = (before, true);
+        world.connect([1, 2]);
+        assert!((0..=seed % 3).all(|_| world.commits(1)));
+        world.connect(0..3);
+        assert!(world.divergences > 0);
+        assert!(world.commits(0), "{}", world.describe());
+        assert!(
+            (1..3).all(|at| world.list_of(at) == world.list_of(0)),
+            "{seed}"
+        );
+    }
+}

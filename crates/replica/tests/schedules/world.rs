@@ -1,0 +1,459 @@
+//! Hosts with replicas on a model of the ring. Each host's clock runs up to 4 % too fast or too slow.
+//!
+//! The state is a list. Each command appends a number and returns its position. The positions order all commands, so a history is
+//! linearizable (Herlihy and Wing, "Linearizability", 1990) if no command gets a position before one that was answered earlier, and no
+//! read misses one.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use ringwright_replica::{
+    Config, Failure, File, Log, Output, Record, Replica, State, Stranger, Trust,
+};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A command that panics after it has changed the list.
+pub(crate) const POISON: u64 = u64::MAX;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct List(pub(crate) Vec<u64>);
+
+impl State for List {
+    fn apply(&mut self, _: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        self.0.push(u64::from_le_bytes(command.try_into().unwrap()));
+        let reply = (self.0.len() as u64).to_le_bytes().to_vec();
+        (self.0.last() != Some(&POISON))
+            .then_some(Some(reply))
+            .ok_or(Failure::Panicked)
+    }
+
+    fn digest(&mut self) -> Option<u64> {
+        Some(self.0.iter().sum())
+    }
+}
+
+impl List {
+    fn save(&self) -> Vec<u8> {
+        self.0.iter().flat_map(|it| it.to_le_bytes()).collect()
+    }
+
+    fn load(saved: &[u8]) -> Self {
+        Self(
+            saved
+                .as_chunks()
+                .0
+                .iter()
+                .map(|it| u64::from_le_bytes(*it))
+                .collect(),
+        )
+    }
+}
+
+/// An event that all members of a ring receive in the same order.
+#[derive(Clone)]
+enum Delivery {
+    Members(BTreeSet<u32>),
+    Message(u32, Vec<u8>),
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct Disk {
+    pub(crate) records: Vec<Record>,
+    files: BTreeMap<File, Vec<u8>>,
+}
+
+impl Disk {
+    fn log(&self) -> Log {
+        let mut log = Log::default();
+        for record in &self.records {
+            // Records survive encoding.
+            log.replay(postcard::from_bytes(&postcard::to_allocvec(record).unwrap()).unwrap());
+        }
+        log
+    }
+
+    /// Does what a program does when it finds signs of damage.
+    pub(crate) fn doubt(&mut self, trust: Trust) {
+        let mut log = self.log();
+        log.doubt(trust);
+        if log
+            .snapshot()
+            .is_some_and(|(file, _)| !self.files.contains_key(&file.unwrap()))
+        {
+            log.lose_state();
+        }
+        self.records = vec![log.to_record()];
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Host {
+    pub(crate) replica: Option<Replica<List>>,
+    pub(crate) disk: Disk,
+    unsaved: VecDeque<(u64, Record)>,
+    /// Work on snapshots, which ends in any order; with the list at the beginning of a compaction.
+    jobs: Vec<(Output, Option<List>)>,
+    download: Vec<u8>,
+    /// Messages that wait for the token.
+    outbox: VecDeque<Vec<u8>>,
+    ring: usize,
+    delivered: usize,
+    /// Pending commands and reads, each with the number of positions known when it began.
+    pub(crate) commands: BTreeMap<u64, usize>,
+    pub(crate) reads: BTreeMap<u64, usize>,
+    /// How many numbers of the state were already compared.
+    compared: usize,
+    /// What the host's clock measures as 1 ms.
+    millisecond: Duration,
+    /// True while its replica does nothing, or its disk doesn't; the ring goes on.
+    pub(crate) hangs: bool,
+    pub(crate) is_full: bool,
+    /// Why its replica has ended.
+    pub(crate) stranger: Option<Stranger>,
+}
+
+#[derive(Default)]
+pub(crate) struct World {
+    random: u64,
+    /// Milliseconds since the start.
+    pub(crate) now: u32,
+    lease: Duration,
+    pub(crate) hosts: Vec<Host>,
+    rings: Vec<Vec<Delivery>>,
+    /// The longest list that any replica has.
+    pub(crate) list: Vec<u64>,
+    /// The highest position returned to any client.
+    pub(crate) known: usize,
+    requests: u64,
+    pub(crate) answered: usize,
+    /// Reads answered by one replica under a lease, and snapshots that were fetched or loaded again.
+    pub(crate) from_leases: usize,
+    pub(crate) loads: usize,
+    pub(crate) voters: BTreeSet<BTreeSet<u32>>,
+    /// True if commands may be lost, so that lists aren't compared; and how often a replica has then found that it differs.
+    pub(crate) is_lossy: bool,
+    pub(crate) divergences: usize,
+}
+
+fn id(at: usize) -> u32 {
+    u32::try_from(at).unwrap()
+}
+
+impl World {
+    pub(crate) fn new(seed: u64, count: usize) -> Self {
+        let mut world = Self {
+            random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
+            lease: Duration::from_millis(200 << (seed % 5)),
+            hosts: (0..count).map(|_| Host::default()).collect(),
+            rings: vec![Vec::new()],
+            ..Self::default()
+        };
+        for host in 0..count {
+            let micros = 960 + world.random(81);
+            world.hosts[host].millisecond = Duration::from_micros(micros as u64);
+            world.start(host);
+        }
+        world.form_ring(&(0..count).collect());
+        world
+    }
+
+    pub(crate) fn random(&mut self, below: usize) -> usize {
+        self.random ^= self.random >> 12;
+        self.random ^= self.random << 25;
+        self.random ^= self.random >> 27;
+        let mixed = self.random.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33;
+        usize::try_from(mixed).unwrap() % below
+    }
+
+    /// Returns the time on the host's clock.
+    fn clock(&self, at: usize) -> Duration {
+        self.hosts[at].millisecond * self.now
+    }
+
+    pub(crate) fn start(&mut self, at: usize) {
+        let now = self.clock(at);
+        let config = Config::new(id(at), 0..id(self.hosts.len()), self.random)
+            .with_log_bytes(128 * (5 + self.random(40)))
+            .with_buffer_bytes(128 << self.random(8))
+            .with_part_bytes(16 << self.random(8))
+            .with_lease(self.lease);
+        let host = &mut self.hosts[at];
+        let log = host.disk.log();
+        let saved = log
+            .snapshot()
+            .map(|(file, _)| &host.disk.files[&file.unwrap()]);
+        let list = saved.map(|saved| List::load(saved)).unwrap_or_default();
+        host.replica = Some(Replica::new(config, log, list, now));
+        (host.compared, host.stranger) = (0, None);
+    }
+
+    /// Kills the process, which loses what it has not stored.
+    pub(crate) fn crash(&mut self, at: usize) {
+        let host = &mut self.hosts[at];
+        *host = Host {
+            disk: std::mem::take(&mut host.disk),
+            millisecond: host.millisecond,
+            stranger: host.stranger,
+            ..Host::default()
+        };
+    }
+
+    /// Forms a ring of these hosts.
+    pub(crate) fn form_ring(&mut self, hosts: &BTreeSet<usize>) {
+        let ring = self.rings.len();
+        self.rings.push(vec![Delivery::Members(
+            hosts.iter().copied().map(id).collect(),
+        )]);
+        for at in hosts {
+            let host = &mut self.hosts[*at];
+            (host.ring, host.delivered) = (ring, 0);
+            // One that hangs doesn't learn of it.
+            if let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) {
+                replica.on_break();
+            }
+        }
+    }
+
+    /// Issues a command; `None` stands for a new number.
+    pub(crate) fn command(&mut self, at: usize, number: Option<u64>) {
+        self.requests += 1;
+        let host = &mut self.hosts[at];
+        if let Some(replica) = &mut host.replica {
+            let number = replica.command(number.unwrap_or(self.requests).to_le_bytes().to_vec());
+            host.commands.insert(number, self.known);
+        }
+    }
+
+    /// Reads at a host. One that hangs does so before it learns of anything that has happened meanwhile.
+    pub(crate) fn read(&mut self, at: usize) {
+        self.requests += 1;
+        let (now, host) = (self.clock(at), &mut self.hosts[at]);
+        if let Some(replica) = &mut host.replica {
+            host.reads.insert(self.requests, self.known);
+            replica.read(now, self.requests);
+            self.handle_outputs(at);
+            self.from_leases += usize::from(!self.hosts[at].reads.contains_key(&self.requests));
+        }
+    }
+
+    pub(crate) fn handle_outputs(&mut self, at: usize) {
+        while let Some(output) = self.hosts[at]
+            .replica
+            .as_mut()
+            .and_then(Replica::poll_output)
+        {
+            self.handle(at, output);
+        }
+        let host = &mut self.hosts[at];
+        let Some(replica) = &host.replica else {
+            return;
+        };
+        host.disk
+            .files
+            .retain(|file, _| replica.files().any(|it| it == *file));
+        let Some(List(own)) = replica
+            .state()
+            .filter(|_| !self.is_lossy && host.stranger.is_none())
+        else {
+            return;
+        };
+        let both = own.len().min(self.list.len());
+        let new = host.compared.min(both)..both;
+        assert_eq!(own[new.clone()], self.list[new], "host {at}'s list differs");
+        self.list.extend_from_slice(&own[both..]);
+        host.compared = own.len();
+    }
+
+    fn handle(&mut self, at: usize, output: Output) {
+        let host = &mut self.hosts[at];
+        let list = host.replica.as_ref().and_then(Replica::state);
+        match output {
+            Output::Send(message) => host.outbox.push_back(message),
+            Output::Save { id, record } => host.unsaved.push_back((id, record)),
+            Output::Compact(_) => host.jobs.push((output, list.cloned())),
+            Output::ReadPart(ref part) => {
+                let saved = host.disk.files[&part.file].clone();
+                host.jobs.push((output, Some(List::load(&saved))));
+            }
+            Output::Load { file, .. } => host
+                .jobs
+                .push((output, host.disk.files.get(&file).map(|it| List::load(it)))),
+            Output::WritePart { .. } => host.jobs.push((output, None)),
+            Output::Voters(voters) => _ = self.voters.insert(voters),
+            Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
+            Output::Differs { .. } => assert!(self.is_lossy, "{output:?}"),
+            Output::Diverged => {
+                assert!(self.is_lossy, "host {at} has diverged");
+                host.commands.clear();
+                self.divergences += 1;
+            }
+            Output::Stranger(why) => {
+                host.stranger = Some(why);
+                self.crash(at);
+            }
+            Output::Answer { number, reply } => {
+                let before = host.commands.remove(&number).unwrap();
+                if let Some(reply) = reply {
+                    let place =
+                        usize::try_from(u64::from_le_bytes(reply.try_into().unwrap())).unwrap();
+                    assert!(
+                        place > before || self.is_lossy,
+                        "position {place}, although {before} were known"
+                    );
+                    self.known = self.known.max(place);
+                    self.answered += 1;
+                }
+            }
+            Output::Read(number) => {
+                let (len, before) = (list.unwrap().0.len(), host.reads.remove(&number).unwrap());
+                assert!(
+                    len >= before || self.is_lossy,
+                    "{len} read, although {before} were known"
+                );
+                self.known = self.known.max(len);
+                self.answered += 1;
+            }
+        }
+    }
+
+    fn finish_job(&mut self, at: usize) {
+        let (now, chosen) = (self.clock(at), self.random(self.hosts[at].jobs.len()));
+        let host = &mut self.hosts[at];
+        let (replica, files) = (host.replica.as_mut().unwrap(), &mut host.disk.files);
+        match host.jobs.swap_remove(chosen) {
+            (Output::Compact(_), _) if host.is_full => replica.on_compacted(now, Err(())),
+            (Output::Compact(compaction), Some(list)) => {
+                if let Some(saved) = compaction.from.and_then(|file| files.get(&file)) {
+                    let mut copy = List::load(saved);
+                    compaction.replay(&mut copy).unwrap();
+                    assert_eq!(copy.0, list.0, "the copy is the state");
+                }
+                let saved = list.save();
+                let (len, sum) = (saved.len() as u64, xxh3_64(&saved));
+                let file = File {
+                    len,
+                    sum,
+                    version: 0,
+                };
+                files.insert(file, saved);
+                replica.on_compacted::<()>(now, Ok(Some(file)));
+            }
+            (Output::Load { .. }, Some(list)) => {
+                *replica.state_mut() = list;
+                replica.on_loaded(now, true);
+                (host.compared, self.loads) = (0, self.loads + 1);
+            }
+            (Output::ReadPart(part), Some(list)) => {
+                let bytes =
+                    list.save()[usize::try_from(part.offset).unwrap()..][..part.len].to_vec();
+                replica.on_part_read(part, bytes.into());
+            }
+            (
+                Output::WritePart {
+                    file,
+                    offset,
+                    bytes,
+                },
+                _,
+            ) => {
+                host.download.truncate(usize::try_from(offset).unwrap());
+                host.download.extend(bytes);
+                if host.download.len() as u64 == file.len {
+                    assert_eq!(xxh3_64(&host.download), file.sum);
+                    files.insert(file, host.download.clone());
+                }
+                replica.on_part_written(now, !host.is_full);
+            }
+            job => panic!("{job:?}"),
+        }
+    }
+
+    /// Handles one event at a host. Returns false if there is none, and none will come by itself.
+    pub(crate) fn step(&mut self, at: usize) -> bool {
+        let (kind, now) = (self.random(5), self.clock(at));
+        let host = &mut self.hosts[at];
+        let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) else {
+            return false;
+        };
+        let ring = &mut self.rings[host.ring];
+        let has_event = host.delivered < ring.len();
+        let may_save = !host.unsaved.is_empty() && !host.is_full;
+        let timeout = replica.poll_timeout();
+        if host.delivered == 0 && has_event {
+            replica.on_break();
+        }
+        if timeout.is_some_and(|time| time <= now) {
+            replica.on_timeout(now);
+            assert!(
+                replica.poll_timeout().is_none_or(|time| time > now),
+                "host {at} spins"
+            );
+        } else if may_save && (kind == 0 || !has_event && kind < 3) {
+            let count = 1 + usize::from(kind == 0) * (host.unsaved.len() - 1);
+            for (id, record) in host.unsaved.drain(..count) {
+                if record.is_whole_log() {
+                    host.disk.records.clear();
+                }
+                host.disk.records.push(record);
+                replica.on_saved(now, id);
+            }
+        } else if !host.outbox.is_empty() && (kind == 1 || !has_event && kind != 2) {
+            ring.push(Delivery::Message(id(at), host.outbox.pop_front().unwrap()));
+        } else if !host.jobs.is_empty() && kind == 2 {
+            self.finish_job(at);
+        } else if let Some(event) = ring.get(host.delivered).cloned() {
+            host.delivered += 1;
+            match event {
+                Delivery::Members(members) => replica.on_members(now, &members),
+                Delivery::Message(from, message) => replica.on_message(now, from, &message),
+            }
+        } else {
+            return timeout.is_some()
+                || may_save
+                || !host.outbox.is_empty()
+                || !host.jobs.is_empty();
+        }
+        self.handle_outputs(at);
+        true
+    }
+
+    /// Runs until `is_done`, or until nothing is left to do; at most five minutes.
+    pub(crate) fn run(&mut self, is_done: impl Fn(&Self) -> bool) {
+        let end = self.now + 300_000;
+        while !is_done(self) && (0..self.hosts.len()).fold(false, |any, at| self.step(at) | any) {
+            self.now += 2;
+            assert!(self.now < end, "no end:\n{}", self.describe());
+        }
+    }
+
+    /// Starts these hosts, connects only them, and runs until nothing is left to do.
+    pub(crate) fn connect(&mut self, hosts: impl IntoIterator<Item = usize>) {
+        let hosts: BTreeSet<usize> = hosts.into_iter().collect();
+        for &at in &hosts {
+            (self.hosts[at].hangs, self.hosts[at].is_full) = (false, false);
+            if self.hosts[at].replica.is_none() {
+                self.start(at);
+            }
+        }
+        self.form_ring(&hosts);
+        self.run(|_| false);
+    }
+
+    /// Issues a command, and returns true if it is answered.
+    pub(crate) fn commits(&mut self, at: usize) -> bool {
+        let answered = self.answered;
+        self.command(at, None);
+        self.handle_outputs(at);
+        self.run(|_| false);
+        self.answered > answered
+    }
+
+    pub(crate) fn list_of(&self, at: usize) -> Option<&Vec<u64>> {
+        Some(&self.hosts[at].replica.as_ref()?.state()?.0)
+    }
+
+    pub(crate) fn describe(&self) -> String {
+        let status = |host: &Host| format!("{:?}", host.replica.as_ref().map(Replica::status));
+        self.hosts.iter().map(status).collect::<Vec<_>>().join("\n")
+    }
+}

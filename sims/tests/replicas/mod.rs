@@ -1,0 +1,176 @@
+//! Replicas on the production code, with the stories of their disks and their operators.
+
+mod damage;
+mod own_store;
+mod service;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ringwright::replica::{ApplyError, Machine, OpenError, Replication};
+use ringwright::{Node, Replica, State};
+use ringwright_sims::Hosts;
+use ringwright_sims::turmoil::Files;
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use turmoil::Sim;
+
+/// Texts in the order in which they were committed.
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct List(Vec<String>);
+
+impl State for List {
+    type Command = String;
+    type Reply = usize;
+
+    fn apply(&mut self, text: String) -> usize {
+        self.0.push(text);
+        assert!(self.0.last().unwrap() != "boom", "a bug");
+        self.0.len()
+    }
+}
+
+type Task = std::pin::Pin<Box<dyn Future<Output = ()>>>;
+
+/// A host's node, and the work that the test gives it.
+type Work = Rc<RefCell<Vec<Box<dyn FnOnce(Node) -> Task>>>>;
+
+/// Hosts that each run a node, on which a test opens and calls replicas.
+struct Lab {
+    sim: Sim<'static>,
+    hosts: Hosts,
+    work: BTreeMap<u32, Work>,
+}
+
+fn name(id: u32) -> String {
+    format!("n{id}")
+}
+
+impl Lab {
+    fn new(count: u32, seed: u64) -> Self {
+        let mut builder = turmoil::Builder::new();
+        builder
+            .rng_seed(seed)
+            .simulation_duration(Duration::from_hours(1));
+        builder
+            .min_message_latency(Duration::from_millis(1))
+            .max_message_latency(Duration::from_millis(1));
+        let (mut sim, hosts, mut work) = (
+            builder.udp_capacity(1024).build(),
+            Hosts::new(seed),
+            BTreeMap::new(),
+        );
+        for me in 1..=count {
+            let queue: Work = Work::clone(work.entry(me).or_default());
+            hosts.add(&mut sim, &name(me), move || {
+                let queue = queue.clone();
+                async move {
+                    let peers = (1..=count).map(|id| (id, turmoil::lookup(name(id))));
+                    let node = Node::builder(me)
+                        .peers(peers)
+                        .store("/data")
+                        .start()
+                        .await?;
+                    loop {
+                        for task in queue.take() {
+                            tokio::task::spawn_local(task(node.clone()));
+                        }
+                        sleep(Duration::from_millis(1)).await;
+                    }
+                }
+            });
+        }
+        Self { sim, hosts, work }
+    }
+
+    /// Begins a task on a host.
+    fn begin<T: 'static>(
+        &self,
+        id: u32,
+        task: impl AsyncFnOnce(Node) -> T + 'static,
+    ) -> oneshot::Receiver<T> {
+        let (done, result) = oneshot::channel();
+        let task = |node| Box::pin(async { drop(done.send(task(node).await)) }) as Task;
+        self.work[&id].borrow_mut().push(Box::new(task));
+        result
+    }
+
+    fn finish<T>(&mut self, mut result: oneshot::Receiver<T>) -> T {
+        loop {
+            match result.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => _ = self.sim.step().unwrap(),
+                ended => return ended.unwrap(),
+            }
+        }
+    }
+
+    fn on<T: 'static>(&mut self, id: u32, task: impl AsyncFnOnce(Node) -> T + 'static) -> T {
+        let result = self.begin(id, task);
+        self.finish(result)
+    }
+
+    fn pass(&mut self, time: Duration) {
+        let end = self.sim.elapsed() + time;
+        while self.sim.elapsed() < end {
+            self.sim.step().unwrap();
+        }
+    }
+
+    fn open_with<S: Machine>(
+        &mut self,
+        id: u32,
+        state: S,
+        change: impl FnOnce(Replication<S>) -> Replication<S> + 'static,
+    ) -> Result<On<S>, OpenError> {
+        self.on(id, async |node| change(node.replica("list", state)).await)
+            .map(|replica| On(id, replica))
+    }
+
+    fn open<S: Machine>(&mut self, id: u32, state: S) -> On<S> {
+        self.open_with(id, state, |it| it).unwrap()
+    }
+
+    fn lists<const N: usize>(&mut self) -> [On<List>; N] {
+        let next = Cell::new(0);
+        std::array::from_fn(|_| self.open(next.replace(next.get() + 1) + 1, List::default()))
+    }
+
+    fn call<S: Machine, T: 'static>(
+        &mut self,
+        on: &On<S>,
+        call: impl AsyncFnOnce(Replica<S>) -> T + 'static,
+    ) -> T {
+        let replica = on.1.clone();
+        self.on(on.0, async |_| call(replica).await)
+    }
+
+    fn add<S: Machine<Command = String, Reply = usize>>(
+        &mut self,
+        on: &On<S>,
+        text: &str,
+    ) -> Result<usize, ApplyError> {
+        let text = text.to_owned();
+        self.call(on, async |it| it.apply(text).await)
+    }
+
+    fn read(&mut self, on: &On<List>) -> Result<Vec<String>, ApplyError> {
+        self.call(on, async |it| it.read(|list| list.0.clone()).await)
+    }
+
+    /// A host loses its power, and boots again.
+    fn reboot(&mut self, id: u32) {
+        self.sim.bounce(name(id));
+    }
+
+    fn wipe(&mut self, id: u32) {
+        self.sim.crash(name(id));
+        self.hosts.disk(&name(id)).restore(Files::default());
+        self.reboot(id);
+    }
+}
+
+/// A replica and its host.
+struct On<S: Machine>(u32, Replica<S>);

@@ -1,0 +1,122 @@
+//! A state in a store of the program's own.
+
+use std::io::{self, Read, Write};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use ringwright::replica::{Checkpoint, Storage, Stored};
+
+use super::{Lab, On};
+
+/// A database that outlives its host's process.
+#[derive(Clone, Default)]
+struct Database(Arc<Mutex<Tables>>);
+
+#[derive(Default)]
+struct Tables {
+    /// The index of the last command and the texts: now, and as far as they are durable.
+    current: (u64, String),
+    durable: (u64, String),
+    is_failing: bool,
+}
+
+struct View(Database, (u64, String));
+
+impl Storage for Database {
+    type Command = String;
+    type Reply = usize;
+    type Checkpoint = View;
+
+    fn apply(&mut self, index: u64, text: String) -> io::Result<usize> {
+        let tables = &mut *self.0.lock().unwrap();
+        if tables.is_failing {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        assert_eq!(std::mem::replace(&mut tables.current.0, index) + 1, index);
+        tables.current.1 += &text;
+        Ok(tables.current.1.len())
+    }
+
+    fn applied(&self) -> io::Result<u64> {
+        Ok(self.0.lock().unwrap().current.0)
+    }
+
+    fn checkpoint(&mut self) -> io::Result<View> {
+        Ok(View(self.clone(), self.0.lock().unwrap().current.clone()))
+    }
+
+    fn restore(&mut self, index: u64, _: u32, snapshot: &mut dyn Read) -> io::Result<()> {
+        self.0.lock().unwrap().current = (index, io::read_to_string(snapshot)?);
+        Ok(())
+    }
+}
+
+impl Checkpoint for View {
+    fn persist(&mut self) -> io::Result<()> {
+        self.0.0.lock().unwrap().durable = self.1.clone();
+        Ok(())
+    }
+
+    fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()> {
+        snapshot.write_all(self.1.1.as_bytes())
+    }
+}
+
+fn text(lab: &mut Lab, on: &On<Stored<Database>>) -> String {
+    lab.call(on, async |it| {
+        it.read(|it| it.0.0.lock().unwrap().current.1.clone()).await
+    })
+    .unwrap()
+}
+
+#[test]
+fn a_store_gets_each_command_once_whatever_it_keeps_in_a_crash() {
+    let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
+    let open = |lab: &mut Lab, id: u32| lab.open(id, Stored(databases[id as usize - 1].clone()));
+    let [first, _second, _third] = [1, 2, 3].map(|id| open(&mut lab, id));
+    let mut expected = String::new();
+    let losses: [fn(&mut Tables); 4] = [
+        |_| {},
+        |it| it.current = it.durable.clone(),
+        |it| *it = Tables::default(),
+        |it| it.current.1 = "of another cluster".into(),
+    ];
+    for (round, lose) in losses.into_iter().enumerate() {
+        for letter in 'a'..='e' {
+            expected.push(letter);
+            assert_eq!(lab.add(&first, &letter.to_string()), Ok(expected.len()));
+        }
+        lab.pass(Duration::from_millis(100));
+        if round == 3 {
+            lab.wipe(3);
+        } else {
+            lab.reboot(3);
+        }
+        lose(&mut databases[2].0.lock().unwrap());
+        let third = open(&mut lab, 3);
+        assert_eq!(text(&mut lab, &third), expected, "round {round}");
+    }
+}
+
+#[test]
+fn a_store_that_fails_only_holds_up_its_own_replica() {
+    let (mut lab, databases) = (Lab::new(3, 1), [(); 3].map(|()| Database::default()));
+    let [first, _second, third] =
+        [1, 2, 3].map(|id| lab.open(id, Stored(databases[id as usize - 1].clone())));
+    lab.add(&first, "a").unwrap();
+    assert_eq!(text(&mut lab, &third), "a");
+    databases[2].0.lock().unwrap().is_failing = true;
+    assert_eq!(lab.add(&first, "b"), Ok(2));
+    lab.pass(Duration::from_millis(100));
+    assert_eq!(
+        lab.call(&third, async |it| it.status().await)
+            .unwrap()
+            .stall
+            .unwrap()
+            .0
+            .index,
+        2
+    );
+    databases[2].0.lock().unwrap().is_failing = false;
+    assert_eq!(text(&mut lab, &third), "ab");
+}

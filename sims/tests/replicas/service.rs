@@ -1,0 +1,284 @@
+//! What a service needs of its replicas: bugs that cost nothing, upgrades, backups, and a majority that waits for nobody.
+
+use std::cell::Cell;
+use std::io;
+use std::time::Duration;
+
+use ringwright::State;
+use ringwright::replica::{ApplyError, Earlier, Obstacle, OpenError};
+use serde::{Deserialize, Serialize};
+
+use super::{Lab, List, name};
+
+#[test]
+fn a_command_that_panics_is_undone_and_skipped_everywhere_also_after_restarts() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    assert_eq!(lab.add(&lists[0], "a"), Ok(1));
+    assert_eq!(lab.add(&lists[1], "boom"), Err(ApplyError::Panicked));
+    assert_eq!(lab.add(&lists[2], "b"), Ok(2));
+    for id in 1..=3 {
+        lab.reboot(id);
+    }
+    for list in &lab.lists::<3>() {
+        assert_eq!(lab.read(list).unwrap(), ["a", "b"]);
+    }
+}
+
+thread_local! {
+    /// How often [`Uneven`] has applied a command, on all hosts together.
+    static CALLS: Cell<u32> = const { Cell::new(0) };
+}
+
+/// Isn't deterministic: it stores a number of its own for `random`, and only the first replica panics at `odd`.
+#[derive(Default, Serialize, Deserialize)]
+struct Uneven(Vec<String>);
+
+impl State for Uneven {
+    type Command = String;
+    type Reply = usize;
+
+    fn apply(&mut self, text: String) -> usize {
+        let calls = CALLS.replace(CALLS.get() + 1);
+        assert!(text != "odd" || calls > 0);
+        self.0.push(if text == "random" {
+            calls.to_string()
+        } else {
+            text
+        });
+        self.0.len()
+    }
+}
+
+#[test]
+fn a_command_with_different_effects_is_named() {
+    let mut lab = Lab::new(3, 1);
+    let all = [1, 2, 3].map(|id| lab.open(id, Uneven::default()));
+    for text in ["a", "random"] {
+        assert_eq!(
+            lab.call(&all[0], async |it| it.status().await)
+                .unwrap()
+                .differences
+                .len(),
+            0
+        );
+        lab.add(&all[1], text).unwrap();
+        lab.pass(Duration::from_millis(300));
+    }
+    let differences = lab
+        .call(&all[0], async |it| it.status().await)
+        .unwrap()
+        .differences;
+    assert_eq!(
+        differences[&3].to_string(),
+        r#"command 2 from node 2 ("\x06random")"#
+    );
+}
+
+#[test]
+fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
+    let mut lab = Lab::new(3, 1);
+    let all = [1, 2, 3].map(|id| lab.open(id, Uneven::default()));
+    let replica = all[0].1.clone();
+    lab.begin(1, async move |_| replica.apply("odd".into()).await);
+    lab.pass(Duration::from_secs(1));
+    let mut stalls = |on: &&_| {
+        lab.call(on, async |it| it.status().await)
+            .unwrap()
+            .stall
+            .is_some()
+    };
+    let (stalled, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| stalls(it));
+    assert_eq!(stalled.len(), 1);
+    assert_eq!(lab.add(others[0], "b"), Ok(2));
+    assert_eq!(
+        lab.call(stalled[0], async |it| it.peek(|it| it.0.len()).await),
+        Ok(0)
+    );
+    lab.reboot(stalled[0].0);
+    let again = lab.open(stalled[0].0, Uneven::default());
+    assert_eq!(lab.add(&again, "c"), Ok(3));
+}
+
+#[test]
+fn the_first_state_is_replicated() {
+    let mut lab = Lab::new(3, 1);
+    let lists = [1, 2, 3].map(|id| lab.open(id, List(vec![name(id)])));
+    for list in &lists {
+        assert_eq!(lab.read(list).unwrap(), ["n1"]);
+    }
+}
+
+/// The next version of [`List`].
+#[derive(Default, Serialize, Deserialize)]
+struct Counted {
+    texts: Vec<String>,
+    bytes: usize,
+}
+
+impl State for Counted {
+    type Command = String;
+    type Reply = usize;
+
+    const VERSION: u32 = 1;
+
+    fn apply(&mut self, text: String) -> usize {
+        self.bytes += text.len();
+        self.texts.push(text);
+        self.texts.len()
+    }
+
+    fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
+        let List(texts) = earlier.read()?;
+        let bytes = texts.iter().map(String::len).sum();
+        Ok(Self { texts, bytes })
+    }
+}
+
+/// The same without a version.
+#[derive(Default, Serialize, Deserialize)]
+struct Careless(Vec<(String, Option<u8>)>);
+
+impl State for Careless {
+    type Command = String;
+    type Reply = usize;
+
+    fn apply(&mut self, text: String) -> usize {
+        self.0.push((text, None));
+        self.0.len()
+    }
+}
+
+#[test]
+fn a_rolling_upgrade_needs_a_version_even_after_three_commands() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    for text in ["a", "b", "c"] {
+        lab.add(&lists[0], text).unwrap();
+    }
+    lab.pass(Duration::from_millis(100));
+    lab.reboot(1);
+    assert!(matches!(
+        lab.open_with(1, Careless::default(), |it| it),
+        Err(OpenError::State(_))
+    ));
+    let first = lab.open(1, Counted::default());
+    for _ in 0..20 {
+        lab.add(&first, "d").unwrap();
+    }
+    // An old node that has lost its disk gets the snapshot of the other old one.
+    lab.wipe(3);
+    let old = lab.open(3, List::default());
+    assert_eq!(lab.read(&old).unwrap().len(), 23);
+    for id in [2, 3] {
+        lab.reboot(id);
+        let new = lab.open(id, Counted::default());
+        assert_eq!(lab.add(&new, "e"), Ok(22 + id as usize));
+        assert_eq!(
+            lab.call(&new, async |it| it.read(|it| it.bytes).await),
+            Ok(22 + id as usize)
+        );
+    }
+    lab.reboot(1);
+    let error = lab.open_with(1, List::default(), |it| it).err().unwrap();
+    assert!(error.to_string().contains("version 1"), "{error}");
+}
+
+#[test]
+fn a_backup_on_one_node_becomes_the_state_of_a_new_cluster() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    for text in ["a", "b"] {
+        lab.add(&lists[2], text).unwrap();
+    }
+    assert_eq!(
+        lab.call(&lists[2], async |it| it.backup("/backup").await)
+            .unwrap(),
+        2
+    );
+    lab.add(&lists[2], "lost").unwrap();
+    lab.reboot(3);
+    let refused = lab.open_with(3, List::default(), |it| it.restore("/backup"));
+    assert!(matches!(refused, Err(OpenError::NotEmpty(_))));
+    lab.wipe(1);
+    lab.wipe(2);
+    let restored = lab.open_with(3, List::default(), |it| it.store("/new").restore("/backup"));
+    let ([first, _second], _third) = (lab.lists(), restored.unwrap());
+    assert_eq!(lab.add(&first, "c"), Ok(3));
+    assert_eq!(lab.read(&first).unwrap(), ["a", "b", "c"]);
+}
+
+#[test]
+fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    assert!(matches!(
+        lab.call(first, async |it| it.force([1]).await),
+        Err(ApplyError::Refused(_))
+    ));
+    lab.sim.crash("n2");
+    lab.sim.crash("n3");
+    lab.pass(Duration::from_secs(10));
+    let status = lab.call(first, async |it| it.status().await).unwrap();
+    assert_eq!(
+        (status.obstacle, status.awaited),
+        (Some(Obstacle::NoMajority), [2, 3].into())
+    );
+    let page = lab.call(first, async |it| it.metrics().await).unwrap();
+    assert!(
+        page.contains("\nringwright_replica_awaited{replica=\"list\",node=\"3\"} 1\n"),
+        "{page}"
+    );
+
+    let forced = lab.call(first, async |it| it.force([1]).await).unwrap();
+    assert_eq!((forced.commands, forced.shut_out), (1, [2, 3].into()));
+    assert_eq!(lab.add(first, "b"), Ok(2));
+    lab.reboot(2);
+    let old = lab.open(2, List::default());
+    let error = lab.add(&old, "c").unwrap_err().to_string();
+    assert!(error.contains("forced other nodes to go on"), "{error}");
+    lab.wipe(2);
+    let new = lab.open(2, List::default());
+    lab.call(first, async |it| it.add(2).await).unwrap();
+    assert_eq!(lab.read(&new).unwrap(), ["a", "b"]);
+}
+
+#[test]
+fn slow_disks_only_slow_a_new_term_down() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    for id in 1..=3 {
+        lab.hosts
+            .disk(&name(id))
+            .set_sync_time(Duration::from_millis(600));
+    }
+    lab.sim.crash("n3");
+    assert_eq!(lab.add(first, "b"), Ok(2));
+}
+
+#[test]
+fn commands_go_on_while_an_empty_node_fetches_a_large_state() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    for _ in 0..6 {
+        lab.add(first, &"x".repeat(600 << 10)).unwrap();
+    }
+    lab.wipe(3);
+    let third = lab.open(3, List::default());
+    lab.add(first, "a").unwrap();
+    let mut during = 0;
+    while !lab
+        .call(&third, async |it| it.status().await)
+        .unwrap()
+        .serves
+    {
+        let began = lab.sim.elapsed();
+        lab.add(first, "b").unwrap();
+        assert!(lab.sim.elapsed() < began + Duration::from_millis(300));
+        during += 1;
+    }
+    assert!(during > 20, "{during}");
+    assert_eq!(lab.read(&third).unwrap().len(), 7 + during);
+}
