@@ -113,6 +113,8 @@ pub struct Log {
     /// `None` until the replica has its history's first state, or a later one. There are no entries without it.
     pub(crate) base: Option<Snapshot>,
     entries: VecDeque<Entry>,
+    /// The entries up to this index were committed. It only serves to notice that the others have lost them, and may lag behind.
+    pub(crate) committed: u64,
     /// The sum of the entries' sizes.
     bytes: usize,
 }
@@ -129,6 +131,7 @@ pub(crate) enum Change {
     /// Drop the entries after this index.
     Truncate(u64),
     Append(Entry),
+    Committed(u64),
     /// The whole log.
     All(Box<Log>),
 }
@@ -159,6 +162,7 @@ impl Log {
                 self.bytes += entry.size();
                 self.entries.push_back(entry);
             }
+            Change::Committed(index) => self.committed = index,
             Change::All(log) => *self = *log,
         }
     }
@@ -304,6 +308,7 @@ impl Log {
             .map(|it| it.size())
             .sum::<usize>();
         self.base = base;
+        self.committed = self.committed.min(self.last().index);
     }
 }
 

@@ -245,6 +245,28 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
 }
 
 #[test]
+fn running_donors_replace_their_damaged_snapshots() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    for text in ["a", "b", "c", "d"] {
+        lab.add(first, text).unwrap();
+    }
+    lab.pass(Duration::from_millis(100));
+    for (id, slot) in [(1, 0), (1, 1), (2, 0), (2, 1)] {
+        let (disk, path) = (
+            lab.hosts.disk(&name(id)),
+            format!("/data/replica-list.snapshot-{slot}"),
+        );
+        ringwright::host::Disk::write(&*disk, path.as_ref(), 2, b"?").unwrap();
+    }
+    lab.wipe(3);
+    let third = lab
+        .open_with(3, List::default(), |it| it.timeout(Duration::from_secs(30)))
+        .unwrap();
+    assert_eq!(lab.read(&third).unwrap(), ["a", "b", "c", "d"]);
+}
+
+#[test]
 fn slow_disks_only_slow_a_new_term_down() {
     let mut lab = Lab::new(3, 1);
     let [first, ..] = &lab.lists::<3>();

@@ -310,7 +310,11 @@ impl<S: State> Replica<S> {
             && applier.applied >= 4 * (covered + 1)
             && self.log.bytes() < self.config.log_bytes;
         let is_restored = self.config.has_own_store && self.log.file().is_some();
-        let is_due = is_long || is_young || is_restored || !applier.borrowers.is_empty();
+        let is_due = is_long
+            || is_young
+            || is_restored
+            || self.damaged.is_some()
+            || !applier.borrowers.is_empty();
         if !founds && (!is_due || self.log.base.is_none()) {
             return None;
         }

@@ -216,7 +216,7 @@ impl<S: State> Replica<S> {
             self.lent
                 .get(&to)
                 .into_iter()
-                .chain(&self.log.base)
+                .chain(self.log.base.as_ref().filter(|_| self.damaged.is_none()))
                 .chain(self.lent.values())
         };
         let begun = fetch
@@ -276,6 +276,12 @@ impl<S: State> Replica<S> {
         });
     }
 
+    /// A snapshot's bytes no longer have their checksum, or can't be read. Another one is made from the state.
+    pub fn on_file_damaged(&mut self, file: File) {
+        self.lent.retain(|_, it| it.file != Some(file));
+        self.damaged = Some(file).filter(|_| self.log.file() == Some(file));
+    }
+
     pub(super) fn on_wait(&mut self, now: Duration) {
         let fetching = &mut self.fetching;
         fetching.wait = (fetching.wait * 2).clamp(WAIT.0, WAIT.1);
@@ -283,13 +289,14 @@ impl<S: State> Replica<S> {
     }
 
     pub(super) fn on_entries(&mut self, now: Duration, after: Position, entries: Vec<Entry>) {
+        let committed = self.known_committed();
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
         if following.is_matched && (after != self.log.last() || entries.is_empty()) {
             return;
         }
-        if after.index < self.applier.applied.max(self.log.covered()) {
+        if after.index < committed.max(self.log.covered()) {
             return self.diverge();
         }
         if !self.log.contains(after) {
@@ -375,7 +382,7 @@ impl<S: State> Replica<S> {
         if is_known && !is_past_stall || last > self.tail.end() {
             return;
         }
-        if last.index < self.applier.applied {
+        if !is_known && last.index < self.known_committed() {
             self.diverge();
         }
         if let Phase::Following(following) = &mut self.phase {

@@ -106,6 +106,8 @@ pub struct Replica<S> {
     fetching: Fetching,
     /// The snapshots that other members are fetching.
     lent: BTreeMap<u32, Snapshot>,
+    /// A snapshot whose bytes have changed on the disk.
+    damaged: Option<File>,
     digests: Recent,
     /// The latest voters, and the last ones reported to the caller.
     voters: BTreeSet<u32>,
@@ -146,6 +148,7 @@ impl<S: State> Replica<S> {
             applier,
             fetching: Fetching::default(),
             lent: BTreeMap::new(),
+            damaged: None,
             digests: Recent::default(),
             voters,
             reported_voters: BTreeSet::new(),
@@ -406,6 +409,11 @@ impl<S: State> Replica<S> {
         self.fetch(now);
     }
 
+    /// Returns the index of the last entry in the log that is known to be committed.
+    fn known_committed(&self) -> u64 {
+        self.applier.applied.max(self.log.committed)
+    }
+
     /// Returns true if the log may take more entries.
     fn has_room(&self) -> bool {
         self.saves.bytes < self.config.buffer_bytes && !self.is_left_behind()
@@ -438,6 +446,9 @@ impl<S: State> Replica<S> {
                 && let Some(entry) = self.tail.pop()
             {
                 self.save(Change::Append(entry));
+                if self.applier.applied > self.log.committed {
+                    self.save(Change::Committed(self.applier.applied));
+                }
             }
             // Sound logs have agreed on this term, so its beginning has all that was committed before.
             if self.log.trust != Trust::Sound && self.log.last().index >= first {
@@ -567,6 +578,7 @@ impl<S: State> Replica<S> {
     /// Replaces the log's snapshot.
     fn rebase(&mut self, base: Option<Snapshot>) {
         let replaces = self.log.file();
+        self.damaged = None;
         self.log.rebase(base);
         self.issue(self.log.to_record(), 0, replaces);
     }

@@ -241,7 +241,10 @@ impl<S: State> Replica<S> {
             }
             self.save(Change::Trust(history, self.log.trust.min(Trust::Blank)));
         }
-        let applied = self.log.position(self.applier.applied).unwrap_or_default();
+        let applied = self
+            .log
+            .position(self.known_committed())
+            .unwrap_or_default();
         if applied > last || applied.index > last.index {
             self.diverge();
         }

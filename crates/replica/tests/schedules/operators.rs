@@ -85,8 +85,12 @@ fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
         let mut world = running(seed);
         let before = world.hosts[1].disk.clone();
         world.connect([0, 1]);
-        assert!(world.commits(0));
+        assert!(world.commits(0) && world.commits(0));
         world.crash(1);
+        if seed % 2 == 1 {
+            // Only its log knows what was committed.
+            world.crash(0);
+        }
         (world.hosts[1].disk, world.is_lossy) = (before, true);
         world.connect([1, 2]);
         assert!((0..=seed % 3).all(|_| world.commits(1)));

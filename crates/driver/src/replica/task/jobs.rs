@@ -32,6 +32,8 @@ pub(super) enum Done<S> {
     Loaded(S, Id, io::Result<Option<u64>>),
     PartRead(Part, io::Result<Vec<u8>>),
     PartWritten(Id, io::Result<Writer>),
+    /// Whether a snapshot is intact.
+    Checked(Id, bool),
     Emptied(usize),
     BackedUp,
     Panicked(String),
@@ -132,6 +134,11 @@ impl<S: Machine> Jobs<S> {
 
     pub(super) fn read_part(&mut self, part: Part) {
         if let Some(slot) = self.snapshots.get(part.file) {
+            let (id, whole) = (part.file, slot.clone());
+            // The other node only notices damage at the end, and then asks again.
+            if part.offset + part.len as u64 == id.len {
+                self.spawn(move || Done::Checked(id, whole.holds(id, 0)));
+            }
             self.spawn(move || {
                 let mut bytes = vec![0; part.len];
                 let read = slot.read_at(&mut bytes, part.offset);
@@ -322,9 +329,7 @@ impl<S: Machine> Task<S> {
                 self.replica.on_loaded(now, stored.is_some());
             }
             Done::PartRead(part, Ok(bytes)) => self.replica.on_part_read(part, bytes.into()),
-            Done::PartRead(_, Err(error)) => {
-                error!("{name} can't read its snapshot for another node: {error}");
-            }
+            Done::PartRead(part, Err(_)) => self.on_damaged(part.file),
             Done::PartWritten(id, written) => {
                 let is_written = written.is_ok();
                 match written {
@@ -338,17 +343,27 @@ impl<S: Machine> Task<S> {
                 self.replica.on_part_written(now, is_written);
             }
             Done::Emptied(number) => jobs.snapshots.free(number),
-            Done::BackedUp => {}
+            Done::Checked(id, false) => self.on_damaged(id),
+            Done::Checked(_, true) | Done::BackedUp => {}
             Done::Panicked(why) => return self.stop(why),
         }
         Continue(())
     }
 
+    fn on_damaged(&mut self, id: Id) {
+        error!(
+            "{}: its snapshot is damaged, so it makes another one",
+            self.name
+        );
+        self.jobs.snapshots.forget(id);
+        self.replica.on_file_damaged(id);
+    }
+
     fn on_compacted(&mut self, made: io::Result<Option<(Id, Arc<Slot>)>>, damaged: Option<Id>) {
-        let jobs = &mut self.jobs;
         if let Some(id) = damaged {
-            jobs.snapshots.forget(id);
+            self.on_damaged(id);
         }
+        let jobs = &mut self.jobs;
         jobs.is_copy_useless = made
             .as_ref()
             .is_err_and(|error| error.kind() == io::ErrorKind::Other);
