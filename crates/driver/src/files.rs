@@ -79,7 +79,7 @@ impl File {
     }
 }
 
-/// What the file system says about a file.
+/// A file's length, identity and last change, as the file system reports them.
 #[cfg(feature = "replica")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts {

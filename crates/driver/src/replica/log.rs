@@ -117,7 +117,7 @@ fn padded(len: u64) -> u64 {
     (len + SEAL_LEN as u64).next_multiple_of(PAGE) + ODD
 }
 
-/// What a file holds.
+/// The intact part of a log's file, and how far that file can be trusted.
 #[derive(Debug, PartialEq, Eq)]
 struct Content {
     log: Log,

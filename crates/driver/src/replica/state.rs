@@ -1,4 +1,4 @@
-//! What a program replicates: a [`State`] in memory, or a [`Storage`] of its own.
+//! A program replicates a [`State`] in memory, or a [`Storage`] of its own.
 
 use std::io::{self, Read, Write};
 use std::ops::Deref;

@@ -21,7 +21,7 @@ pub(in crate::replica) enum Request<S> {
     Apply {
         command: Vec<u8>,
         reply: Reply<Vec<u8>>,
-        /// Its share of the commands that may be under way, which it has until it is committed.
+        /// The command keeps this share of the limit on pending commands until it is committed.
         room: OwnedSemaphorePermit,
     },
     Query {

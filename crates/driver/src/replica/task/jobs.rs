@@ -32,7 +32,7 @@ pub(super) enum Done<S> {
     Loaded(S, Id, io::Result<Option<u64>>),
     PartRead(Part, io::Result<Vec<u8>>),
     PartWritten(Id, io::Result<Writer>),
-    /// Whether a snapshot is intact.
+    /// A snapshot, and true if it still has its checksum.
     Checked(Id, bool),
     Emptied(usize),
     BackedUp,

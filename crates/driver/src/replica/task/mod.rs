@@ -35,7 +35,7 @@ const BATCH_MAX: usize = 1024;
 /// The replica ends, for this reason.
 type Flow = ControlFlow<String>;
 
-/// What a task shares with its handles.
+/// The task's ends of the channels to its handles.
 pub(super) struct Channels<S> {
     pub(super) requests: mpsc::UnboundedReceiver<Request<S>>,
     pub(super) changes: watch::Sender<u64>,
@@ -57,8 +57,9 @@ struct Task<S: Machine> {
     callers: Callers<S>,
     /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
     is_damaged: bool,
-    /// Whether it served at the last look, the obstacle that was logged last, and when to look for another.
+    /// True if the replica served after the last outputs; a change is logged.
     serves: bool,
+    /// The obstacle that was logged last, and when to look for another.
     obstacle: Option<Obstacle>,
     obstacle_at: Option<Duration>,
 }
