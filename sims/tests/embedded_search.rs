@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,6 +11,9 @@ use ringwright::{Node, State};
 use ringwright_sims::{FaultKind, Roster, Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::util::SubscriberInitExt;
 use turmoil::Sim;
 
 /// The longest time without progress on a healthy host, and what a slow world adds: two new rings and terms.
@@ -172,6 +176,20 @@ impl Notes {
 
 fn trial(trial: &mut Trial) -> turmoil::Result {
     let (mut sim, notes) = (trial.builder().build(), Rc::<RefCell<Notes>>::default());
+    // With a seed, `RUST_LOG=info` shows the nodes' logs.
+    let _log = EnvFilter::try_from_default_env().ok().map(|filter| {
+        let time: fn(&mut Writer<'_>) -> fmt::Result = |out| {
+            write!(
+                out,
+                "{:8.3}",
+                turmoil::sim_elapsed().unwrap_or_default().as_secs_f64()
+            )
+        };
+        let log = tracing_subscriber::fmt()
+            .with_timer(time)
+            .with_target(false);
+        log.with_env_filter(filter).set_default()
+    });
     let hosts = if trial.seed() % 4 == 1 { 5 } else { 3 };
     let names: Vec<String> = (1..=hosts).map(|id| format!("n{id}")).collect();
     let is_large = trial.seed() % 16 == 2 && trial.latency() < Duration::from_millis(10);

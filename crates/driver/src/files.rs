@@ -46,6 +46,15 @@ impl File {
         }
     }
 
+    /// Sets [`Facts::modified`].
+    #[cfg(feature = "replica")]
+    pub(crate) fn set_modified(&self, since_1970: std::time::Duration) -> io::Result<()> {
+        match self {
+            Self::Real(file) => file.set_modified(std::time::UNIX_EPOCH + since_1970),
+            Self::Simulated(..) => Ok(()),
+        }
+    }
+
     #[cfg(feature = "replica")]
     pub(crate) fn facts(&self) -> io::Result<Facts> {
         let since_1970 = |time: io::Result<std::time::SystemTime>| {

@@ -159,12 +159,24 @@ async fn a_directory_serves_one_process_at_a_time() {
     let second = alone(&other, List::default(), directory.path()).await;
     assert!(matches!(second, Err(OpenError::Locked(_))));
     drop(first);
-    let second = loop {
-        match alone(&other, List::default(), directory.path()).await {
-            Err(OpenError::Locked(_)) => {}
-            opened => break opened.unwrap(),
-        }
+
+    // The last writes of a replica outlast it, here for as long as two others take to be refused.
+    let writes = std::fs::File::open(directory.path().join("1/replica-alone.busy")).unwrap();
+    let writes = tokio::task::spawn_blocking(|| writes.lock().map(|()| writes));
+    let writes = writes.await.unwrap().unwrap();
+    let open = || Box::pin(alone(&other, List::default(), directory.path()));
+    let (mut left, mut right) = (open(), open());
+    let (refused, mut waiting) = tokio::select! {
+        refused = &mut left => (refused, right),
+        refused = &mut right => (refused, left),
     };
+    assert!(matches!(refused, Err(OpenError::Locked(_))));
+    tokio::select! {
+        refused = open() => assert!(matches!(refused, Err(OpenError::Locked(_)))),
+        opened = &mut waiting => panic!("it hasn't waited: {opened:?}"),
+    }
+    drop(writes);
+    let second = waiting.await.unwrap();
     assert_eq!(read(&second).await, [7]);
 }
 
@@ -228,6 +240,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
     for _ in 0..3 {
         replica.apply(value(Some(1), 1 << 20)).await.unwrap();
     }
+    drop(replica);
     node.leave().await;
 
     let node = one_of_two(150, 1).await;

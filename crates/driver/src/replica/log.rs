@@ -231,15 +231,25 @@ impl LogFile {
 
     /// Stores records. After an error, repeat it with the same records first.
     pub(super) fn write(&mut self, records: &[Record]) -> io::Result<()> {
+        let began = host::since_1970();
         match records.iter().rposition(Record::is_whole_log) {
             Some(whole) => self.replace(&records[whole..])?,
             None => self.append(records)?,
         }
-        if let Some((file, identity)) = &self.file {
-            // Without a seal, damage to the last batch is only harder to recognise.
-            let _ = file.write_all_at(&finish(SEAL, vec![0; HEADER_LEN], *identity), self.len);
-        }
+        self.seal(began);
         Ok(())
+    }
+
+    /// Seals the batch whose write `began` at this time since 1970. If this fails, damage is only harder to recognise.
+    fn seal(&self, began: Duration) {
+        let Some((file, identity)) = &self.file else {
+            return;
+        };
+        let _ = file.write_all_at(&finish(SEAL, vec![0; HEADER_LEN], *identity), self.len);
+        // A power failure may keep the seal's time and lose its bytes. After a slow sync, the file would then look like a copy.
+        if host::since_1970() > began + STAMP_SLACK / 2 {
+            let _ = file.set_modified(began);
+        }
     }
 
     fn replace(&mut self, records: &[Record]) -> io::Result<()> {
@@ -377,6 +387,18 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_slow_write_does_not_make_the_file_younger_than_its_batch() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut file, ..) = open(directory.path());
+        file.write(&records()).unwrap();
+        let began = host::since_1970().saturating_sub(STAMP_SLACK * 4);
+        file.seal(began);
+        let facts = file.file.as_ref().unwrap().0.facts().unwrap();
+        assert!(facts.modified <= Some(began));
+        assert_eq!(open(directory.path()).2, Trust::Sound);
     }
 
     #[test]

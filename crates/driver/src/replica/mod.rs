@@ -138,13 +138,15 @@ impl<S: Machine> Replication<S> {
         if self.directory.is_none() && !self.in_memory {
             return Err(OpenError::NoDirectory);
         }
-        let opened = open::open(self.state, &name, self.directory, self.backup).await?;
+        let (opened, claim) = open::open(self.state, &name, self.directory, self.backup).await?;
+        let claim = Arc::new(claim);
         let (sender, requests) = mpsc::unbounded_channel();
         let ((changes, watcher), end) = (watch::channel(0), Arc::<OnceLock<String>>::default());
         let channels = Channels {
             requests,
             changes,
             end: end.clone(),
+            claim: Arc::downgrade(&claim),
         };
         let started = task::start(node, &name, (self.among, timeout), opened, channels);
         started.await.map_err(OpenError::Refused)?;
@@ -153,6 +155,7 @@ impl<S: Machine> Replication<S> {
             requests: sender,
             changes: watcher,
             end,
+            _claim: claim,
             room: Arc::new(Semaphore::new(ROOM as usize)),
             timeout,
         })))
@@ -177,6 +180,7 @@ struct Handle<S> {
     changes: watch::Receiver<u64>,
     /// Why the task has ended.
     end: Arc<OnceLock<String>>,
+    _claim: Arc<open::Claim>,
     room: Arc<Semaphore>,
     timeout: Duration,
 }

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use ringwright_replica::{Log, Trust};
@@ -16,9 +17,20 @@ use super::state::{Job, Machine};
 use crate::files::{self, Lock};
 use crate::host;
 
-/// A replica that was just dropped may still be ending, so a lock is tried this often, with this pause.
-const LOCK_ATTEMPTS: u32 = 20;
+/// A process that was just told to end may still run, so its claim is tried this often, with this pause.
+const CLAIM_ATTEMPTS: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
+
+/// The lock that says that a replica is in use. It is given up at once when the replica ends, while its last writes may take any time:
+/// those hold a second lock, for which the next replica waits.
+#[derive(Default)]
+pub(super) struct Claim(Mutex<Option<Lock>>);
+
+impl Claim {
+    pub(super) fn release(&self) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+    }
+}
 
 /// A replica before it joins the others.
 pub(super) struct Opened<S> {
@@ -49,20 +61,40 @@ fn log_path(directory: &Path, name: &str) -> PathBuf {
     ))
 }
 
-async fn lock(directory: &Path, log: &Path) -> Result<Lock, OpenError> {
-    let path = log.with_extension("lock");
-    for _ in 0..LOCK_ATTEMPTS {
-        let (within, locked) = (directory.to_owned(), path.clone());
-        let lock = host::on_disk(move || {
-            files::open_directory(&within).and_then(|()| files::lock(&locked))
+/// Returns the claim on a log, and the lock that whatever writes to its files must hold.
+async fn lock(directory: &Path, log: &Path) -> Result<(Claim, Lock), OpenError> {
+    let (mut claim, mut attempts) = (None, 0);
+    loop {
+        let (within, path) = (directory.to_owned(), log.to_owned());
+        let locks = host::on_disk(move || {
+            files::open_directory(&within)?;
+            let Some(claim) = claim.map_or_else(
+                || files::lock(&path.with_extension("lock")),
+                |it| Ok(Some(it)),
+            )?
+            else {
+                return Ok((None, None));
+            };
+            Ok((Some(claim), files::lock(&path.with_extension("busy"))?))
         });
-        match lock.await.flatten() {
-            Ok(Some(lock)) => return Ok(lock),
-            Ok(None) => sleep(LOCK_PAUSE).await,
-            Err(error) => return Err(OpenError::Store(directory.to_owned(), error)),
+        let locks = locks.await.flatten();
+        let lock;
+        (claim, lock) = locks.map_err(|error| OpenError::Store(directory.to_owned(), error))?;
+        if let Some(lock) = lock {
+            return Ok((Claim(Mutex::new(claim)), lock));
         }
+        attempts += 1;
+        if attempts == CLAIM_ATTEMPTS {
+            if claim.is_none() {
+                return Err(OpenError::Locked(log.with_extension("lock")));
+            }
+            warn!(
+                "{}: waiting for the last writes of the replica that has ended",
+                log.display()
+            );
+        }
+        sleep(LOCK_PAUSE).await;
     }
-    Err(OpenError::Locked(path))
 }
 
 pub(super) async fn open<S: Machine>(
@@ -70,11 +102,12 @@ pub(super) async fn open<S: Machine>(
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-) -> Result<Opened<S>, OpenError> {
-    let mut place = None;
+) -> Result<(Opened<S>, Claim), OpenError> {
+    let (mut place, mut claim) = (None, Claim::default());
     if let Some(directory) = directory {
         let path = log_path(&directory, name);
-        place = Some((lock(&directory, &path).await?, directory, path));
+        let (claimed, lock) = lock(&directory, &path).await?;
+        (place, claim) = (Some((lock, directory, path)), claimed);
     }
     let opened = host::on_disk(move || {
         let mut opened = Opened {
@@ -96,7 +129,7 @@ pub(super) async fn open<S: Machine>(
         }
         opened.load(backup).map(|()| opened)
     });
-    opened.await.map_err(OpenError::State)?
+    Ok((opened.await.map_err(OpenError::State)??, claim))
 }
 
 impl<S: Machine> Opened<S> {

@@ -64,10 +64,13 @@ impl Operational {
         cx.event(Event::Operational(ring_id));
 
         let failed = cx.lists.failed();
-        let (listed, timing) = (cx.nodes.len(), &cx.configured);
+        let (listed, times) = (
+            cx.nodes.len(),
+            (&cx.configured, cx.pace.usual_delay(cx.now)),
+        );
         let rejected = cx
             .outsiders
-            .on_ring(cx.now, &members, failed, listed, timing);
+            .on_ring(cx.now, &members, failed, listed, times);
         for node in rejected {
             cx.event(Event::Apart(node));
         }

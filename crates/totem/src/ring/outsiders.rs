@@ -10,6 +10,9 @@ use core::time::Duration;
 use super::timing::Timing;
 use crate::{Instant, NodeId};
 
+/// A ring needs about half as many rotations to synchronise its services and for its programs to agree. Work is done in the rest.
+const ROTATIONS_OF_PEACE: u32 = 32;
+
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Outsiders {
@@ -71,14 +74,15 @@ impl Outsiders {
         }
     }
 
-    /// Records that a ring of `members` was formed without `failed`, of `listed` nodes in all. Returns the nodes that failed to join repeatedly, and have to wait.
+    /// Records that a ring of `members` was formed without `failed`, of `listed` nodes in all, where a `rotation` takes this long.
+    /// Returns the nodes that failed to join repeatedly, and have to wait.
     pub(super) fn on_ring(
         &mut self,
         now: Instant,
         members: &[NodeId],
         failed: &[NodeId],
         listed: usize,
-        timing: &Timing,
+        (timing, rotation): (&Timing, Duration),
     ) -> Vec<NodeId> {
         let called = core::mem::take(&mut self.called);
         let refused = core::mem::take(&mut self.refused);
@@ -107,6 +111,7 @@ impl Outsiders {
         } else {
             shortest
         };
+        let shortest = shortest.max(rotation * ROTATIONS_OF_PEACE);
         for &node in &rejected {
             let until = now + self.next_pause(node, now, shortest, longest);
             self.nodes.insert(node, until);

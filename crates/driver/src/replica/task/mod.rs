@@ -5,7 +5,7 @@ mod jobs;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ringwright_node::{Event, GroupName, group};
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
 use super::error::{Waiting, list};
-use super::open::Opened;
+use super::open::{Claim, Opened};
 use super::parts::{Incoming, Outgoing};
 use super::state::{Machine, Typed};
 use crate::clock::Clock;
@@ -40,6 +40,7 @@ pub(super) struct Channels<S> {
     pub(super) requests: mpsc::UnboundedReceiver<Request<S>>,
     pub(super) changes: watch::Sender<u64>,
     pub(super) end: Arc<OnceLock<String>>,
+    pub(super) claim: Weak<Claim>,
 }
 
 struct Task<S: Machine> {
@@ -122,8 +123,12 @@ pub(super) async fn start<S: Machine>(
             mut requests,
             changes,
             end,
+            claim,
         } = channels;
         let Break(why) = task.run(&mut requests, &changes).await;
+        if let Some(claim) = claim.upgrade() {
+            claim.release();
+        }
         // Callers learn of the end when the task and the channel are dropped.
         end.get_or_init(|| why);
     }));

@@ -10,25 +10,26 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use measure::{Ask, Failure, VALUE};
-use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError};
+use openraft::alias::{SnapshotOf, VoteOf};
+use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
+use openraft::network::v2::RaftNetworkV2;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest, InstallSnapshotResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
 };
-use openraft::storage::Adaptor;
-use openraft::{Config, Raft, RaftNetwork, RaftNetworkFactory, ServerState, SnapshotPolicy};
-use openraft_memstore::{ClientRequest, MemStore, TypeConfig};
+use openraft::{Config, RaftNetworkFactory, ReadPolicy, ServerState, SnapshotPolicy};
+use openraft_memstore::{ClientRequest, MemStateMachine, TypeConfig};
 
-static NODES: OnceLock<BTreeMap<u64, Raft<TypeConfig>>> = OnceLock::new();
+type Raft = openraft::Raft<TypeConfig, Arc<MemStateMachine>>;
+type Answer<T> = Result<T, RPCError<TypeConfig>>;
 
-type Answer<T, E = RaftError<u64>> = Result<T, RPCError<u64, (), E>>;
+static NODES: OnceLock<BTreeMap<u64, Raft>> = OnceLock::new();
 
 /// The way to a node.
 struct Peer(u64);
 
 impl Peer {
-    fn node(&self) -> &'static Raft<TypeConfig> {
+    fn node(&self) -> &'static Raft {
         &NODES.wait()[&self.0]
     }
 }
@@ -41,34 +42,41 @@ impl RaftNetworkFactory<TypeConfig> for Peer {
     }
 }
 
-impl RaftNetwork<TypeConfig> for Peer {
+impl RaftNetworkV2<TypeConfig> for Peer {
+    type SnapshotData = std::io::Cursor<Vec<u8>>;
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
-    ) -> Answer<AppendEntriesResponse<u64>> {
+    ) -> Answer<AppendEntriesResponse<TypeConfig>> {
         let answer = self.node().append_entries(request).await;
-        answer.map_err(|error| RemoteError::new(self.0, error).into())
+        answer.map_err(|error| Unreachable::new(&error).into())
     }
 
-    async fn install_snapshot(
+    async fn vote(
         &mut self,
-        request: InstallSnapshotRequest<TypeConfig>,
+        request: VoteRequest<TypeConfig>,
         _: RPCOption,
-    ) -> Answer<InstallSnapshotResponse<u64>, RaftError<u64, InstallSnapshotError>> {
-        let answer = self.node().install_snapshot(request).await;
-        answer.map_err(|error| RemoteError::new(self.0, error).into())
+    ) -> Answer<VoteResponse<TypeConfig>> {
+        let answer = self.node().vote(request).await;
+        answer.map_err(|error| Unreachable::new(&error).into())
     }
 
-    async fn vote(&mut self, request: VoteRequest<u64>, _: RPCOption) -> Answer<VoteResponse<u64>> {
-        let answer = self.node().vote(request).await;
-        answer.map_err(|error| RemoteError::new(self.0, error).into())
+    async fn full_snapshot(
+        &mut self,
+        _: VoteOf<TypeConfig>,
+        _: SnapshotOf<TypeConfig, Self::SnapshotData>,
+        _: impl Future<Output = ReplicationClosed> + Send + 'static,
+        _: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        unreachable!("no snapshot is made")
     }
 }
 
 #[derive(Clone)]
 struct Caller {
-    leader: &'static Raft<TypeConfig>,
+    leader: &'static Raft,
 }
 
 impl Ask for Caller {
@@ -83,7 +91,9 @@ impl Ask for Caller {
             self.leader.client_write(request).await?;
         } else {
             // The store can only be read by copying all of it, so this leaves out the look-up.
-            self.leader.ensure_linearizable().await?;
+            self.leader
+                .ensure_linearizable(ReadPolicy::ReadIndex)
+                .await?;
         }
         Ok(())
     }
@@ -105,7 +115,7 @@ async fn main() -> Result<(), Failure> {
     };
     let (config, mut nodes) = (Arc::new(config.validate()?), BTreeMap::new());
     for id in 1..=3 {
-        let (log, state) = Adaptor::new(MemStore::new_async().await);
+        let (log, state) = openraft_memstore::new_mem_store();
         nodes.insert(
             id,
             Raft::new(id, config.clone(), Peer(id), log, state).await?,
