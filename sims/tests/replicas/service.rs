@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use ringwright::State;
-use ringwright::replica::{ApplyError, Earlier, Obstacle, OpenError};
+use ringwright::replica::{ApplyError, Earlier, Obstacle, OpenError, Trust};
 use serde::{Deserialize, Serialize};
 
 use super::{Lab, List, name};
@@ -303,4 +303,28 @@ fn commands_go_on_while_an_empty_node_fetches_a_large_state() {
     }
     assert!(during > 20, "{during}");
     assert_eq!(lab.read(&third).unwrap().len(), 7 + during);
+}
+
+#[test]
+fn a_power_failure_after_failed_syncs_is_no_damage() {
+    for seed in 0..8 {
+        let mut lab = Lab::new(3, seed);
+        let lists = lab.lists::<3>();
+        for _ in 0..20 {
+            lab.add(&lists[0], "a").unwrap();
+        }
+        lab.hosts.disk("n3").set_failing(true);
+        for _ in 0..4 {
+            lab.add(&lists[0], &"b".repeat(300)).unwrap();
+            lab.pass(Duration::from_millis(600));
+        }
+        for id in 1..=3 {
+            lab.sim.crash(name(id));
+        }
+        lab.hosts.disk("n3").set_failing(false);
+        lab.reboot(3);
+        let list = lab.open(3, List::default());
+        let status = lab.call(&list, async |it| it.status().await).unwrap();
+        assert_eq!(status.trust, Trust::Sound, "seed {seed}");
+    }
 }

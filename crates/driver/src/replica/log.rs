@@ -52,6 +52,9 @@ pub(super) struct LogFile {
     /// Length of the complete batches and of the file, in bytes.
     len: u64,
     end: u64,
+    /// A batch whose write has failed, and the number of its records. It is repeated byte for byte: what a power failure leaves of two
+    /// different batches in one place would look like damage.
+    unsynced: Option<(Vec<u8>, usize)>,
     _lock: Lock,
 }
 
@@ -206,6 +209,7 @@ impl LogFile {
             file: None,
             len: 0,
             end: 0,
+            unsynced: None,
             _lock: lock,
         };
         let Some(file) = files::open(&this.path)? else {
@@ -236,6 +240,7 @@ impl LogFile {
             Some(whole) => self.replace(&records[whole..])?,
             None => self.append(records)?,
         }
+        self.unsynced = None;
         self.seal(began);
         Ok(())
     }
@@ -265,19 +270,26 @@ impl LogFile {
 
     fn append(&mut self, records: &[Record]) -> io::Result<()> {
         let (file, identity) = self.file.as_ref().expect("a whole log was written first");
-        let bytes = batch(records, *identity);
-        let len = self.len + bytes.len() as u64;
-        if len + SEAL_LEN as u64 > self.end {
-            let end = padded(len + ZEROS.len() as u64);
-            file.set_len(end)?;
-            self.end = end;
-            // A disk that is nearly full still takes records.
-            let _ = file.write_all_at(&ZEROS, len);
+        loop {
+            let (bytes, count) = self
+                .unsynced
+                .get_or_insert_with(|| (batch(records, *identity), records.len()));
+            let len = self.len + bytes.len() as u64;
+            if len + SEAL_LEN as u64 > self.end {
+                let end = padded(len + ZEROS.len() as u64);
+                file.set_len(end)?;
+                self.end = end;
+                // A disk that is nearly full still takes records.
+                let _ = file.write_all_at(&ZEROS, len);
+            }
+            file.write_all_at(bytes, self.len)?;
+            file.sync_data()?;
+            self.len = len;
+            let Some(rest) = records.get(*count..).filter(|rest| !rest.is_empty()) else {
+                return Ok(());
+            };
+            self.unsynced = Some((batch(rest, *identity), records.len()));
         }
-        file.write_all_at(&bytes, self.len)?;
-        file.sync_data()?;
-        self.len = len;
-        Ok(())
     }
 }
 

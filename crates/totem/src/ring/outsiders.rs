@@ -151,3 +151,26 @@ impl Outsiders {
         self.nodes.get(&node).is_some_and(|&until| now < until)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_ring_is_left_in_peace_for_longer() {
+        let (timing, caller, now) = (Timing::new(3), NodeId(3), Instant::ZERO);
+        for (millis, is_ignored) in [(1, false), (300, true)] {
+            let (mut outsiders, times) = (
+                Outsiders::default(),
+                (&timing, Duration::from_millis(millis)),
+            );
+            for _ in 0..2 {
+                outsiders.on_join(caller, now);
+                outsiders.on_failed(caller);
+                outsiders.on_ring(now, &[NodeId(1), NodeId(2)], &[caller], 3, times);
+            }
+            let later = now + Duration::from_secs(5);
+            assert_eq!(outsiders.is_ignored(caller, later), is_ignored);
+        }
+    }
+}
