@@ -45,7 +45,6 @@ static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
 
 /// The file of a replica's log.
 pub(super) struct LogFile {
-    directory: PathBuf,
     path: PathBuf,
     /// The file and its identity; `None` until a whole log is written.
     file: Option<(File, u64)>,
@@ -61,7 +60,7 @@ pub(super) struct LogFile {
 /// A batch or a seal.
 struct Frame<'a> {
     records: &'a [u8],
-    /// The file's identity, or 0 if it had none yet, and the time since 1970.
+    /// The file's identity, and the time since 1970.
     stamp: (u64, Duration),
     len: usize,
 }
@@ -154,7 +153,7 @@ fn read(bytes: &[u8], facts: Facts) -> Content {
         Some(_) if is_cut || !is_clean && !is_torn(rest, len) => Trust::Damaged,
         // The first batch is never torn, as the file gets its name afterwards.
         None => Trust::Damaged,
-        Some((identity, _)) if identity != 0 && identity != facts.identity => Trust::Copied,
+        Some((identity, _)) if identity != facts.identity => Trust::Copied,
         Some((_, time)) if is_clean && facts.modified > Some(time + STAMP_SLACK) => Trust::Copied,
         Some(_) => Trust::Sound,
     };
@@ -198,13 +197,8 @@ fn is_torn(rest: &[u8], offset: usize) -> bool {
 
 impl LogFile {
     /// Reads the log, as far as it is intact. Also returns how far its file can be trusted.
-    pub(super) fn open(
-        directory: &Path,
-        path: PathBuf,
-        lock: Lock,
-    ) -> io::Result<(Self, Log, Trust)> {
+    pub(super) fn open(path: PathBuf, lock: Lock) -> io::Result<(Self, Log, Trust)> {
         let mut this = Self {
-            directory: directory.to_owned(),
             path,
             file: None,
             len: 0,
@@ -258,13 +252,24 @@ impl LogFile {
     }
 
     fn replace(&mut self, records: &[Record]) -> io::Result<()> {
-        let mut bytes = batch(records, 0);
-        let len = bytes.len() as u64;
-        let end = padded(len);
-        bytes.resize(usize::try_from(end).map_err(io::Error::other)?, 0);
-        let file = files::replace(&self.directory, &self.path, &bytes)?;
-        let identity = file.facts()?.identity;
-        (self.file, self.len, self.end) = (Some((file, identity)), len, end);
+        let draft = self.path.with_extension("new");
+        let write = || {
+            files::remove(&draft)?;
+            let file = files::open_or_create(&draft)?;
+            // A backup may lack the seal, so the batch itself needs the identity.
+            let identity = file.facts()?.identity;
+            let mut bytes = batch(records, identity);
+            let len = bytes.len() as u64;
+            bytes.resize(usize::try_from(padded(len)).map_err(io::Error::other)?, 0);
+            file.write_all_at(&bytes, 0)?;
+            file.sync_data()?;
+            files::publish(&draft, &self.path)?;
+            Ok((files::open_or_create(&self.path)?, identity, len))
+        };
+        // A draft that stays would take the room for the next attempt.
+        let (file, identity, len) =
+            write().inspect_err(|_: &io::Error| drop(files::remove(&draft)))?;
+        (self.file, self.len, self.end) = (Some((file, identity)), len, padded(len));
         Ok(())
     }
 
@@ -343,7 +348,7 @@ mod tests {
     }
 
     fn open(directory: &Path) -> (LogFile, Log, Trust) {
-        LogFile::open(directory, directory.join("log"), Arc::new(())).unwrap()
+        LogFile::open(directory.join("log"), Arc::new(())).unwrap()
     }
 
     /// Returns the file before and after the last record, with the bytes of that one's batch, and the facts of the file.
@@ -411,6 +416,19 @@ mod tests {
         let facts = file.file.as_ref().unwrap().0.facts().unwrap();
         assert!(facts.modified <= Some(began));
         assert_eq!(open(directory.path()).2, Trust::Sound);
+    }
+
+    #[test]
+    fn a_copy_of_a_new_log_is_noticed_without_its_seal() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut file, ..) = open(directory.path());
+        file.replace(&records()).unwrap();
+        let mut facts = file.file.as_ref().unwrap().0.facts().unwrap();
+        (facts.identity, facts.modified) = (!facts.identity, None);
+        assert_eq!(
+            read(&fs::read(file.path()).unwrap(), facts).trust,
+            Trust::Copied
+        );
     }
 
     #[test]

@@ -121,7 +121,7 @@ pub(super) async fn open<S: Machine>(
         };
         if let Some((lock, directory, path)) = place {
             opened
-                .read(&directory, &path, &lock)
+                .read(&path, &lock)
                 .map_err(|error| OpenError::Store(directory, error))?;
             if backup.is_some() && !opened.log.is_empty() {
                 return Err(OpenError::NotEmpty(path));
@@ -133,8 +133,8 @@ pub(super) async fn open<S: Machine>(
 }
 
 impl<S: Machine> Opened<S> {
-    fn read(&mut self, directory: &Path, path: &Path, lock: &Lock) -> io::Result<()> {
-        let (file, mut log, trust) = LogFile::open(directory, path.to_owned(), lock.clone())?;
+    fn read(&mut self, path: &Path, lock: &Lock) -> io::Result<()> {
+        let (file, mut log, trust) = LogFile::open(path.to_owned(), lock.clone())?;
         let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
         self.snapshots = Snapshots::open(path, lock, wanted, trust == Trust::Damaged)?;
         let lost = match log.snapshot() {
