@@ -1,4 +1,4 @@
-//! The general search for embedded nodes: a program with a leader and a replica, under every kind of fault.
+//! The general search for embedded nodes: a program with a leader, shards and a replica, under every kind of fault.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::{Node, State};
+use ringwright::{ClusterError, Node, State};
 use ringwright_sims::{FaultKind, Roster, Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -44,10 +44,17 @@ struct Notes {
     issued: Vec<(u64, String, Range<Duration>)>,
     /// The moments at which a host has found that it leads.
     led: Vec<(Duration, String)>,
+    /// For the leadership and each shard: its last token, its host, and when that last found its term valid.
+    terms: BTreeMap<Option<u8>, (u64, String, Duration)>,
+    mistake: Option<String>,
 }
 
 fn now() -> Duration {
     turmoil::sim_elapsed().unwrap()
+}
+
+fn id(name: &str) -> u32 {
+    name[1..].parse().unwrap()
 }
 
 #[derive(Clone)]
@@ -62,15 +69,18 @@ impl Program {
     /// Runs like a service that is started again a second after an error.
     async fn serve(self) -> turmoil::Result {
         loop {
-            let id = |name: &str| name[1..].parse::<u32>().unwrap();
             let names = self.roster.names();
-            let peers = names.iter().map(|it| (id(it), turmoil::lookup(&**it)));
-            let builder = Node::builder(id(&self.name)).peers(peers).store("/data");
+            let peers = names.iter().map(|it| (id(it), it));
+            let builder = Node::builder(id(&self.name))
+                .peers(peers)
+                .key([7; 32])
+                .store("/data");
             if let Ok(node) = builder.start().await {
                 tokio::select! {
                     biased;
                     () = self.count(&node) => {}
-                    () = self.lead(&node) => {}
+                    _ = self.own(&node) => {}
+                    _ = self.operate(&node) => {}
                 }
                 node.leave().await;
             }
@@ -93,17 +103,41 @@ impl Program {
         }
     }
 
-    async fn lead(&self, node: &Node) {
-        // The candidacy is refused if the quorum is lost meanwhile.
-        let candidacy = loop {
-            match node.lead("indexer").await {
-                Ok(candidacy) => break candidacy,
-                Err(_) => sleep(Duration::from_millis(100)).await,
-            }
-        };
+    /// Does what an operator does after changing the list of hosts: tells the cluster.
+    async fn operate(&self, node: &Node) -> Result<(), ClusterError> {
+        let members = node.watch_members().await?;
         loop {
-            if candidacy.is_leader() {
-                self.notes.borrow_mut().led.push((now(), self.name.clone()));
+            sleep(Duration::from_secs(1)).await;
+            let (names, known) = (self.roster.names(), members.borrow().clone());
+            let new = names.iter().find(|it| !known.peers.contains_key(&id(it)));
+            let old = known
+                .peers
+                .keys()
+                .find(|peer| names.iter().all(|it| id(it) != **peer));
+            // It tries again after an error.
+            let _ = match (new, old) {
+                (Some(name), _) if known.is_quorate => node.add_peer(id(name), name).await,
+                (_, Some(peer)) if known.is_quorate => node.remove_peer(*peer).await,
+                _ => Ok(()),
+            };
+        }
+    }
+
+    async fn own(&self, node: &Node) -> Result<(), ClusterError> {
+        let (candidacy, shards) = (
+            node.lead("indexer").await?,
+            node.assign("shards", 0..4).await?,
+        );
+        loop {
+            if let Some(term) = candidacy.term() {
+                let mut notes = self.notes.borrow_mut();
+                notes.led.push((now(), self.name.clone()));
+                notes.on_term(None, term.token(), &self.name);
+            }
+            for (shard, term) in shards.owned() {
+                self.notes
+                    .borrow_mut()
+                    .on_term(Some(shard), term.token(), &self.name);
             }
             // All hosts look at the same moments.
             sleep(Duration::from_millis(
@@ -145,10 +179,19 @@ impl Notes {
                 return Err(format!("{host} has issued number {number} after {higher}"));
             }
         }
-        let mut pairs = self.led.array_windows();
-        match pairs.find(|[one, other]| one.0 == other.0) {
-            Some([(at, one), (_, other)]) => Err(format!("{one} and {other} lead at {at:?}")),
-            None => Ok(()),
+        self.mistake.clone().map_or(Ok(()), Err)
+    }
+
+    /// A host finds its term valid. Each term of an item must begin after the last one has ended, and have a higher token.
+    fn on_term(&mut self, item: Option<u8>, token: u64, host: &str) {
+        if let Some((last, other, at)) = self.terms.insert(item, (token, host.into(), now()))
+            && (token < last || other != host && (token == last || at == now()))
+        {
+            let mistake = format!(
+                "{host} has {item:?} with token {token} at {:?}, and {other} with {last} at {at:?}",
+                now()
+            );
+            self.mistake.get_or_insert(mistake);
         }
     }
 

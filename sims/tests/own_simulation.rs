@@ -31,8 +31,9 @@ fn now() -> Duration {
 }
 
 async fn start(me: u32) -> turmoil::Result<Node> {
-    let peers = (1..=3).map(|id| (id, turmoil::lookup(format!("n{id}"))));
+    let peers = (1..=3).map(|id| (id, format!("n{id}")));
     Ok(Node::builder(me)
+        .key([7; 32])
         .peers(peers)
         .store("/data")
         .start()

@@ -60,7 +60,8 @@ fn packages_have_only_allowed_dependencies() {
         ("linux", "node driver"),
         ("placement", ""),
         ("replica", ""),
-        ("driver", "totem knet node config placement replica"),
+        ("cluster", ""),
+        ("driver", "totem knet node config cluster replica"),
         ("command", "config"),
         ("control", "command"),
         (

@@ -2,9 +2,10 @@
 //!
 //! `counter 1 127.0.0.1,127.0.0.2,127.0.0.3` is node 1 of three. Each line of input on any node adds one, and the node prints the new
 //! total once a majority has it.
+//!
+//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
 
 use std::error::Error;
-use std::net::IpAddr;
 
 use ringwright::{Node, State};
 use serde::{Deserialize, Serialize};
@@ -31,9 +32,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let [_, me, peers] = &args[..] else {
         return Err("usage: counter ID ADDRESS,ADDRESS,…".into());
     };
-    let peers: Result<Vec<IpAddr>, _> = peers.split(',').map(str::parse).collect();
-    let node = Node::builder(me.parse()?).peers((1..).zip(peers?));
-    let node = node.start().await?;
+    let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
+    let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
+    let node = Node::builder(me.parse()?).peers((1..).zip(peers.split(',')));
+    let node = node.key(key).start().await?;
     let counter = node.replica("hits", Counter::default()).in_memory().await?;
     let mut lines = BufReader::new(tokio::io::stdin()).lines();
     while lines.next_line().await?.is_some() {

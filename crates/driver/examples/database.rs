@@ -2,6 +2,8 @@
 //!
 //! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` is node 1 of three, and serves port 7000 of its address. There,
 //! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `status`.
+//!
+//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -182,8 +184,11 @@ async fn main() -> Result<()> {
     let peers: std::result::Result<Vec<IpAddr>, _> = peers.split(',').map(str::parse).collect();
     let (me, peers) = (me.parse()?, (1..).zip(peers?).collect::<BTreeMap<u32, _>>());
     let listener = TcpListener::bind((peers[&me], 7000)).await?;
+    let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
+    let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
     let node = Node::builder(me)
         .peers(peers)
+        .key(key)
         .store(directory)
         .start()
         .await?;

@@ -2,6 +2,8 @@
 //!
 //! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` is node 1 of three, and serves port 7000 of its address. There,
 //! `nc 127.0.0.1 7000` takes the lines `set KEY VALUE`, `get KEY` and `watch KEY`. The answer to `set` counts the changes so far.
+//!
+//! The nodes share the key in `~/.ringwright-example-key`, which the first one creates. Copy it to other machines.
 #![expect(clippy::disallowed_types, reason = "nothing uses the keys' order")]
 
 use std::collections::{BTreeMap, HashMap};
@@ -71,8 +73,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let peers: Result<Vec<IpAddr>, _> = peers.split(',').map(str::parse).collect();
     let (me, peers) = (me.parse()?, (1..).zip(peers?).collect::<BTreeMap<u32, _>>());
     let listener = TcpListener::bind((peers[&me], 7000)).await?;
-    let node = Node::builder(me).peers(peers).start().await?;
-    let map = node.replica("map", Map::default()).store(store).await?;
+    let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
+    let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
+    let node = Node::builder(me).peers(peers).key(key).store(store);
+    let map = node.start().await?.replica("map", Map::default()).await?;
     loop {
         tokio::spawn(serve(map.clone(), listener.accept().await?.0));
     }

@@ -11,13 +11,13 @@ use std::marker::PhantomData;
 
 use ringwright_node::manager::{Change, Input, Output};
 use ringwright_node::{Config, NodeEntry};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::Mutex;
 
+use crate::Store;
 use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::log::Log;
 use crate::request::ChangeReply;
-use crate::{Driver, Node, StartError, Store, Transport};
 
 /// Implemented by [`NoExecutor`] only.
 pub trait Executor: Send + Sync + 'static {}
@@ -29,9 +29,6 @@ pub struct NoExecutor;
 impl Executor for NoExecutor {}
 
 pub(crate) struct Resources<E>(PhantomData<E>);
-
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Handle;
 
 impl<E: Executor> Resources<E> {
     pub(crate) fn new(_: E) -> Self {
@@ -49,16 +46,6 @@ impl<E: Executor> Resources<E> {
     }
 
     pub(crate) fn handle_output(&mut self, _: Clock, _: &mut Log, _: &Feed, _: Output) {}
-}
-
-pub(crate) fn start(
-    config: Config,
-    seed: u64,
-    transport: impl Transport,
-    store: impl Store,
-    address: watch::Receiver<bool>,
-) -> Result<Node, StartError> {
-    Driver::start(config, seed, transport, store, address)
 }
 
 pub(crate) fn load(config: Config, _: &mut impl Store) -> io::Result<Config> {

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use ringwright_node::{
     Config, ConfigError, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
@@ -25,7 +25,7 @@ use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::journal::{HostEvent, Journal, Start};
 use crate::log::Log;
-use crate::request::{Control, Inbox, SessionRequest, Until, channels};
+use crate::request::{Control, Inbox, SessionRequest, Topic, Until, channels};
 use crate::resources::{self, Resources};
 use crate::sessions::{Dropped, Sessions};
 use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport, host};
@@ -77,6 +77,8 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     consecutive_batches: u32,
     /// Datagrams to send together.
     outgoing: Vec<(Target, Bytes)>,
+    /// Gets the datagrams that aren't for the ring.
+    listeners: [Option<mpsc::Sender<Bytes>>; Topic::COUNT],
     /// Reports whether the node's address is on this machine.
     address: watch::Receiver<bool>,
     /// True while the sender of `address` exists.
@@ -143,7 +145,7 @@ impl<T: Transport, S: Store> Driver<T, S> {
         Driver::start_with(config, seed, transport, store, address, NoExecutor)
     }
 
-    /// Starts a node whose only resources are leaderships, as [`Node::builder`] does; otherwise like [`Driver::start`].
+    /// Like [`Driver::start`], but the node votes on leaders and shards from the start, and not only once its program asks for one.
     ///
     /// # Panics
     /// Panics outside a tokio runtime.
@@ -154,7 +156,14 @@ impl<T: Transport, S: Store> Driver<T, S> {
         store: S,
         address: watch::Receiver<bool>,
     ) -> Result<Node, StartError> {
-        resources::start(config, seed, transport, store, address)
+        let node = Self::start(config, seed, transport, store, address)?;
+        let voter = node.clone();
+        host::spawn(async move {
+            if let Err(error) = voter.cluster().await {
+                error!("this node can't vote on leaders: {error}");
+            }
+        });
+        Ok(node)
     }
 }
 
@@ -211,8 +220,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             clock,
             outbox,
             feed: feed.source(),
-            resources: resources::Handle::default(),
-            #[cfg(feature = "replica")]
+            cluster: Arc::default(),
+            ties: Arc::default(),
+            span: tracing::Span::current(),
             directory: store.directory().map(Into::into),
             ended,
         };
@@ -230,6 +240,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             batch: Batch::new(),
             consecutive_batches: 0,
             outgoing: Vec::new(),
+            listeners: Default::default(),
             address,
             is_address_watched: true,
             counters: Counters::default(),
@@ -252,10 +263,10 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             reason: None,
             journal,
         };
-        tokio::spawn(host::in_process(async move {
+        host::spawn(async move {
             let ended = driver.run().await;
             ended_tx.send_replace(Some(ended));
-        }));
+        });
         Ok(handle)
     }
 
@@ -433,6 +444,13 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         // The whole batch takes less than a millisecond.
         let now = self.clock.now();
         while let Some(datagram) = self.batch.pop_front() {
+            if let Some((topic, content)) = Topic::split(&datagram) {
+                if let Some(Some(listener)) = self.listeners.get(topic) {
+                    // Its sender repeats it.
+                    let _ = listener.try_send(content);
+                }
+                continue;
+            }
             self.feed_at(now, Input::Datagram(datagram));
             self.handle_outputs().await?;
         }

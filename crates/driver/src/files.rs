@@ -38,7 +38,6 @@ impl File {
         }
     }
 
-    #[cfg(feature = "replica")]
     pub(crate) fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         match self {
             Self::Real(file) => file.read_exact_at(buffer, offset),
@@ -47,7 +46,6 @@ impl File {
     }
 
     /// Sets [`Facts::modified`].
-    #[cfg(feature = "replica")]
     pub(crate) fn set_modified(&self, since_1970: std::time::Duration) -> io::Result<()> {
         match self {
             Self::Real(file) => file.set_modified(std::time::UNIX_EPOCH + since_1970),
@@ -55,7 +53,6 @@ impl File {
         }
     }
 
-    #[cfg(feature = "replica")]
     pub(crate) fn facts(&self) -> io::Result<Facts> {
         let since_1970 = |time: io::Result<std::time::SystemTime>| {
             time.ok()?.duration_since(std::time::UNIX_EPOCH).ok()
@@ -89,7 +86,6 @@ impl File {
 }
 
 /// A file's length, identity and last change, as the file system reports them.
-#[cfg(feature = "replica")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Facts {
     pub(crate) len: u64,
@@ -100,11 +96,9 @@ pub(crate) struct Facts {
 }
 
 /// Keeps other processes out while it exists.
-#[cfg(feature = "replica")]
 pub(crate) type Lock = Arc<dyn Send + Sync>;
 
 /// Locks a file, which is created if necessary; `None` if it is locked already.
-#[cfg(feature = "replica")]
 pub(crate) fn lock(path: &Path) -> io::Result<Option<Lock>> {
     if let Some(disk) = disk() {
         return Ok(disk.lock(path).map(|lock| lock as Lock));
@@ -118,7 +112,6 @@ pub(crate) fn lock(path: &Path) -> io::Result<Option<Lock>> {
 }
 
 /// Frees the space of a file, if it exists.
-#[cfg(feature = "replica")]
 pub(crate) fn remove(path: &Path) -> io::Result<()> {
     match disk() {
         Some(disk) => disk.len(path).map_or(Ok(()), |_| disk.set_len(path, 0)),
@@ -127,7 +120,6 @@ pub(crate) fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// Gives a file that is synced its final name in the same directory, durably.
-#[cfg(feature = "replica")]
 pub(crate) fn publish(from: &Path, to: &Path) -> io::Result<()> {
     let published = if let Some(disk) = disk() {
         disk.rename(from, to).and_then(|()| disk.sync())

@@ -16,6 +16,7 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::runtime::{Handle, Id};
+use tracing::Instrument;
 
 /// Number of bytes that are read of the datagram that a report quotes.
 pub const QUOTED_LEN: usize = 16;
@@ -24,6 +25,9 @@ pub const QUOTED_LEN: usize = 16;
 pub trait Host: Debug + Send + Sync {
     /// Opens a UDP socket, or with port 0 one for pings. Unless it `may_fragment`, datagrams that exceed the MTU are reported.
     fn bind(&self, address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>>;
+
+    /// Returns the address of a host's name, if it has one now.
+    fn resolve(&self, name: &str) -> Option<IpAddr>;
 
     /// Returns its disk.
     fn disk(&self) -> Arc<dyn Disk>;
@@ -62,8 +66,8 @@ pub trait Endpoint: Debug + Send + Sync {
 /// An error report about a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// The port at this address is closed. The datagram began with these bytes; zeros stand for those that the report lacks.
-    Refused(IpAddr, [u8; QUOTED_LEN]),
+    /// This port is closed. The datagram began with these bytes; zeros stand for those that the report lacks.
+    Refused(SocketAddr, [u8; QUOTED_LEN]),
     /// This host did not send it, because it exceeds the MTU in bytes of the interface to this address.
     TooLong(IpAddr, u32),
     /// Anything else that the network says. Anybody can forge it, and silence tells the same.
@@ -169,6 +173,11 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
         task.as_mut().poll(cx)
     })
     .await
+}
+
+/// Spawns a task of this process, within the current span.
+pub(crate) fn spawn(task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(in_process(task).in_current_span());
 }
 
 /// Runs calls that wait for the disk, without blocking the runtime's other tasks.

@@ -14,8 +14,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use addresses::Addresses;
 use ringwright_knet as knet;
 use ringwright_knet::{Credentials, Rejected, Rekey, Slots};
-use ringwright_node::{Config, Instant};
-use tokio::sync::watch;
+use ringwright_node::{Config, Instant, NodeId};
+use tokio::sync::{mpsc, watch};
 use tracing::info;
 
 pub use socket::KnetSocket;
@@ -37,6 +37,8 @@ pub struct Knet {
     addresses: Addresses,
     /// Changed links, shared with the node's clone of this transport.
     pending: Arc<Mutex<Option<Links>>>,
+    /// Gets the id and the address of each node that calls while no link to it works.
+    callers: Option<mpsc::Sender<(u32, SocketAddr)>>,
 }
 
 /// The links according to a corosync.conf.
@@ -47,6 +49,8 @@ struct Links {
     /// This node's address and port on each link.
     own: BTreeMap<u8, SocketAddr>,
     credentials: Option<Credentials>,
+    /// Credentials that are accepted too, and used for sending once a peer does.
+    next: Option<Credentials>,
 }
 
 impl Knet {
@@ -64,13 +68,25 @@ impl Knet {
                 config,
                 own,
                 credentials,
+                next: None,
             },
+            callers: None,
             is_rekeying: false,
             was_bound: false,
             number: Arc::default(),
             addresses: Addresses::default(),
             pending: Arc::default(),
         })
+    }
+
+    pub(crate) fn with_next_key(mut self, next: Option<Credentials>) -> Self {
+        self.links.next = next;
+        self
+    }
+
+    pub(crate) fn with_callers(mut self, callers: mpsc::Sender<(u32, SocketAddr)>) -> Self {
+        self.callers = Some(callers);
+        self
     }
 
     /// Returns this node's address and port on each link.
@@ -122,6 +138,14 @@ impl Transport for Knet {
         Ok(socket)
     }
 
+    fn lacks_address(&self, config: &Config) -> Option<NodeId> {
+        let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
+        let links = &pending.as_ref().unwrap_or(&self.links).config;
+        let has_path = |id| ports::links().any(|link| links.address(id, link).is_some());
+        let mut others = config.nodes().iter().map(|node| node.id);
+        others.find(|id| *id != config.me() && !has_path(*id))
+    }
+
     fn reconfigure(&mut self, _: &Config, socket: Option<&mut KnetSocket>) {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(links) = pending.take() else {
@@ -129,10 +153,14 @@ impl Transport for Knet {
         };
         drop(pending);
         self.is_rekeying |= self.links.credentials != links.credentials;
+        let next = links.next.clone().filter(|_| links.next != self.links.next);
         self.links = links;
         self.addresses.follow(&self.links.own);
         if let Some(socket) = socket {
             socket.reconfigure(self);
+            if next.is_some() {
+                socket.rekey(Rekey::Prepare(next));
+            }
         }
     }
 
@@ -161,5 +189,44 @@ impl Transport for Knet {
 
     fn alarm(&self) -> Alarm {
         Alarm::kernel()
+    }
+}
+
+/// A [`Knet`] whose first socket is open already, so that a port in use is an error of the start. Peers may still lack an address.
+#[derive(Debug)]
+pub(crate) struct Bound {
+    knet: Knet,
+    first: Option<KnetSocket>,
+}
+
+impl Bound {
+    pub(crate) fn new(mut knet: Knet) -> io::Result<Self> {
+        let first = Some(KnetSocket::bind(&knet)?);
+        knet.was_bound = true;
+        Ok(Self { knet, first })
+    }
+}
+
+impl Transport for Bound {
+    type Socket = KnetSocket;
+
+    async fn bind(&mut self) -> io::Result<KnetSocket> {
+        match self.first.take() {
+            Some(socket) => Ok(socket),
+            None => self.knet.bind().await,
+        }
+    }
+
+    fn reconfigure(&mut self, config: &Config, socket: Option<&mut KnetSocket>) {
+        self.knet
+            .reconfigure(config, socket.or(self.first.as_mut()));
+    }
+
+    fn rekey(&mut self, step: u32, socket: Option<&mut KnetSocket>) -> Option<u32> {
+        self.knet.rekey(step, socket.or(self.first.as_mut()))
+    }
+
+    fn alarm(&self) -> Alarm {
+        self.knet.alarm()
     }
 }

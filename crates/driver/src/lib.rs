@@ -1,22 +1,49 @@
-//! Runs a [`ringwright_node::Node`] on tokio: sockets, timers, crash-safe storage and process group sessions.
+//! A cluster inside your program: members, leaders with fencing tokens, shards, and replicated state. It is encrypted, finds its peers by
+//! name, grows while it runs, and needs no other service.
 //!
-//! [`Driver::start`] spawns the loop and returns a [`Node`]. A program joins process groups with [`Node::join`], follows the
-//! cluster with [`Node::events`] and inspects the node with [`Node::query`].
+//! ```no_run
+//! # #[derive(Default, serde::Serialize, serde::Deserialize)]
+//! # struct Locks;
+//! # impl ringwright::State for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
+//! # use ringwright::Node;
+//! # async fn run(secret: &[u8], directory: &str, command: ()) -> Result<(), Box<dyn std::error::Error>> {
+//! let node = Node::builder(1)
+//!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
+//!     .key(secret).store(directory).start().await?;
+//! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
+//! let term = node.lead("indexer").await?.won().await?;          // term.token() only ever rises
+//! locks.apply_as(&term, command).await?;                        // refused once deposed
+//! let mut mine = node.assign("shards", 0..48).await?;           // each shard has one owner at most, and a token
+//! node.add_peer(4, "app-3.app:7400").await?;                    // agreed and stored: quorum, leaders and replicas
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | for | see |
+//! |---|---|
+//! | names, ports, keys | [`Builder`], [`Node::change_key`] |
+//! | who is there | [`Node::watch_members`] |
+//! | one leader | [`Node::lead`], [`Node::leader`], [`Term`] |
+//! | work that is spread over the nodes | [`Node::assign`] |
+//! | state that loses no acknowledged command | [`Node::replica`] |
+//! | growing, shrinking, replacing | [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
+//! | messages in one order | [`Node::join`] |
+//!
+//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/EMBEDDING.md` has the guarantees.
+//!
+//! # Beside corosync
+//! [`Driver::start`] runs a [`ringwright_node::Node`] with any transport and store, for example in a ring of corosync nodes.
 //!
 //! - [`Transport`] and [`Socket`]: send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, [`Knet`] its `knet`,
 //!   and [`Network`] is the one configured in a corosync.conf.
 //! - [`Store`]: state that survives a restart. [`FileStore`] uses corosync's own files.
-//! - [`Executor`]: starts, monitors and stops resources.
 //! - A channel of `bool` reports whether the node's address is on this machine: see [`Driver::start`].
 //! - [`journal`]: records a node's inputs in files; with the feature `replay`, also replays them.
 //! - [`private_files`]: files that no other user can read or replace.
 //! - [`host`]: lets a simulation stand in for the machine.
 //! - [`from_conf`]: configures all of this from a corosync.conf.
 //!
-//! With the feature `replica`, which is on by default, a program keeps a state that is the same on every node: [`Node::replica`].
-//!
-//! With the feature `resources`, which is on by default, nodes run resources together: [`Executor`], [`Node::lead`],
-//! [`Node::change`]. A program that only joins groups may leave it out, and with it the whole scheduler.
+//! With the feature `resources`, nodes run Pacemaker's resources together: `Executor`, `Node::change`.
 //!
 //! All time comes from tokio, so the loop also runs under a paused or simulated clock; a transport for a real network may provide
 //! a better [`Alarm`].
@@ -27,9 +54,12 @@
 
 #[cfg(not(feature = "resources"))]
 mod absent;
+mod address;
 mod alarm;
 mod builder;
 mod clock;
+mod cluster;
+mod directory;
 mod driver;
 mod ended;
 mod feed;
@@ -43,11 +73,11 @@ mod network;
 mod node;
 pub mod private_files;
 mod repeats;
-#[cfg(feature = "replica")]
 pub mod replica;
 mod request;
 #[cfg(feature = "resources")]
 mod resources;
+mod secret;
 mod session;
 mod sessions;
 mod socket;
@@ -59,21 +89,25 @@ mod udp;
 pub use absent::NoExecutor;
 #[cfg(not(feature = "resources"))]
 use absent::{self as resources, Executor};
+pub use address::Address;
 pub use alarm::Alarm;
 pub use builder::{BuildError, Builder};
+use cluster::Handle as ClusterHandle;
+pub use cluster::{Assigning, Assignment, ClusterError, Leader, Leadership, Members, Owner, Term};
 pub use driver::{Driver, StartError};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
 pub use knet::{Knet, KnetSocket};
 pub use network::{Network, NetworkSocket};
 pub use node::{Node, Refused};
-#[cfg(feature = "replica")]
+use replica::Ties;
 pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
-pub use resources::{Executor, Leadership, NoExecutor};
+pub use resources::{Executor, NoExecutor};
 pub use ringwright_knet::{LinkStats, LinkStatus};
 pub use ringwright_node as sans_io;
 pub use ringwright_node::{GroupName, NodeId, group};
+pub use secret::key_file;
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
 pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};
@@ -82,6 +116,6 @@ pub use store::{FileStore, MemoryStore, Store};
 pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
 /// The examples of the README are tests.
-#[cfg(all(doctest, feature = "resources"))]
+#[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;

@@ -78,6 +78,13 @@ impl Transport for Network {
         })
     }
 
+    fn lacks_address(&self, config: &Config) -> Option<NodeId> {
+        match self {
+            Self::Udp(udp) => udp.lacks_address(config),
+            Self::Knet(knet) => knet.lacks_address(config),
+        }
+    }
+
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut NetworkSocket>) {
         match (self, socket) {
             (Self::Udp(udp), Some(NetworkSocket::Udp(socket))) => {

@@ -1,20 +1,21 @@
 //! A handle to a running node.
 
 use std::fmt;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use bytes::Bytes;
 use ringwright_node::group::Process;
 use ringwright_node::manager::ChangeError;
 use ringwright_node::{
     Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
     Rejected,
 };
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{OnceCell, mpsc, oneshot, watch};
 
 use crate::clock::Clock;
 use crate::feed::{NodeEvent, Reader, Source};
-use crate::request::{Control, Outbox, SessionRequest};
-use crate::resources;
+use crate::request::{Control, Outbox, SessionRequest, Topic};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
 use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
@@ -28,8 +29,10 @@ pub enum Refused {
     Rejected(Rejected),
     /// The process group's name is longer than 127 bytes.
     GroupName,
-    /// The leadership's name is invalid, or the node was started with another executor: see [`Node::lead`].
-    Leader(String),
+    /// The new configuration lists this node without an address; nothing changed.
+    NoAddress(NodeId),
+    /// The node is from a [`Builder`], so its cluster agrees on its configuration: see [`Node::add_peer`].
+    Built,
     /// The change failed.
     Change(ChangeError),
     /// The node has ended.
@@ -44,9 +47,9 @@ impl fmt::Display for Refused {
             }
             Self::Rejected(rejected) => rejected.fmt(f),
             Self::GroupName => f.write_str("the group's name is longer than 127 bytes"),
-            Self::Leader(name) => write!(
-                f,
-                "cannot lead `{name}`: names consist of letters, digits, `-`, `_` and `.`, and the node must be started by `Node::builder`"
+            Self::NoAddress(node) => write!(f, "the configuration has no address for node {node}"),
+            Self::Built => f.write_str(
+                "the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`",
             ),
             Self::Change(error) => error.fmt(f),
             Self::Ended(ended) => ended.fmt(f),
@@ -63,29 +66,57 @@ pub struct Node {
     pub(crate) clock: Clock,
     pub(crate) outbox: Outbox,
     pub(crate) feed: Source,
-    pub(crate) resources: resources::Handle,
-    #[cfg(feature = "replica")]
-    pub(crate) directory: Option<std::sync::Arc<std::path::Path>>,
+    pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
+    pub(crate) ties: Arc<crate::Ties>,
+    pub(crate) span: tracing::Span,
+    pub(crate) directory: Option<Arc<std::path::Path>>,
     pub(crate) ended: watch::Receiver<Option<Ended>>,
 }
 
 impl Node {
-    /// Configures a node of a program's own cluster. The id must be above 0.
+    /// Configures a node of a program's own cluster. The id is 1 to 65535.
     ///
     /// ```no_run
     /// # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-    /// let peers = [(1, "10.0.0.1"), (2, "10.0.0.2"), (3, "10.0.0.3")];
-    /// let peers = peers.map(|(id, ip)| (id, ip.parse().unwrap()));
-    /// let node = ringwright::Node::builder(1).peers(peers).store("/var/lib/app").start().await?;
+    /// let peers = [(1, "10.0.0.1:7400"), (2, "10.0.0.2:7400"), (3, "10.0.0.3:7400")];
+    /// let key = ringwright::key_file("/etc/app/key")?;
+    /// let node = ringwright::Node::builder(1).peers(peers).key(key).store("/var/lib/app").start().await?;
     /// let mut chat = node.join("chat").await?;
     /// chat.send("hello").await?;
     /// println!("{:?}", chat.recv().await?);
     /// # Ok(())
     /// # }
     /// ```
-    #[must_use]
     pub fn builder(me: u32) -> Builder {
         Builder::new(me)
+    }
+
+    /// Returns the datagrams on a topic, of which `room` may wait.
+    pub(crate) async fn listen(&self, topic: Topic, room: usize) -> mpsc::Receiver<Bytes> {
+        let (sender, datagrams) = mpsc::channel(room);
+        // If the loop is gone, the channel is closed.
+        let _ = self
+            .outbox
+            .control
+            .send(Control::Listen(topic, sender))
+            .await;
+        datagrams
+    }
+
+    /// Sends datagrams past the ring. They may be lost.
+    pub(crate) fn send_direct(&self, datagrams: Vec<(NodeId, Bytes)>) {
+        if !datagrams.is_empty() {
+            let _ = self.outbox.control.try_send(Control::Direct(datagrams));
+        }
+    }
+
+    /// Returns a handle for the cluster's own tasks, which mustn't keep the program's handle to the cluster alive.
+    pub(crate) fn apart(&self) -> Self {
+        Self {
+            cluster: Arc::default(),
+            ties: Arc::default(),
+            ..self.clone()
+        }
     }
 
     /// Returns the node's id.
@@ -101,6 +132,9 @@ impl Node {
     }
 
     /// Returns the members of the current ring, ascending.
+    ///
+    /// # Errors
+    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
     pub async fn members(&self) -> Result<Vec<NodeId>, Refused> {
         self.query(|node| node.engine().ring().members().to_vec())
             .await
@@ -109,6 +143,9 @@ impl Node {
     /// Joins a process group as a new process. Its pid is this program's process id, incremented for each session.
     ///
     /// Waits until the node has started.
+    ///
+    /// # Errors
+    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
     pub async fn join(&self, group: impl TryInto<GroupName>) -> Result<GroupSession, Refused> {
         static SESSIONS: AtomicU32 = AtomicU32::new(0);
         let pid = match crate::host::simulated() {
@@ -121,6 +158,9 @@ impl Node {
     /// Joins a process group as process `pid` of this node, which must not be in it.
     ///
     /// Waits until the node has started.
+    ///
+    /// # Errors
+    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
     pub async fn join_as(
         &self,
         pid: u32,
@@ -167,6 +207,9 @@ impl Node {
     }
 
     /// Runs a closure on the node, between two inputs, and returns its result.
+    ///
+    /// # Errors
+    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
     pub async fn query<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Core) -> T + Send + 'static,
@@ -182,6 +225,9 @@ impl Node {
     }
 
     /// Waits until a condition on the node holds. It is checked after each input.
+    ///
+    /// # Errors
+    /// [`Refused::Ended`] if the node has ended.
     pub async fn until(
         &self,
         holds: impl Fn(&Core) -> bool + Send + 'static,
@@ -200,6 +246,9 @@ impl Node {
     }
 
     /// Calls votequorum, as `corosync-quorumtool` does.
+    ///
+    /// # Errors
+    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
     pub async fn quorum_call(&self, call: QuorumCall) -> Result<(), Refused> {
         self.call(Input::Quorum(call)).await
     }
@@ -207,6 +256,9 @@ impl Node {
     /// Asks all members of the ring to reload corosync.conf, as `corosync-cfgtool -R` does. Returns when the node has accepted
     /// the request. [`Event::Reload`] then reports that it has reached the members; a program that is configured by a file
     /// responds with [`Node::reconfigure`].
+    ///
+    /// # Errors
+    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
     pub async fn reload(&self) -> Result<(), Refused> {
         self.call(Input::Reload).await
     }
@@ -214,22 +266,41 @@ impl Node {
     /// Declares whether programs follow the membership through this node that fence a lost node or give it up for good, as Pacemaker
     /// does. Meanwhile all members wait as long as corosync before they exclude a silent one. The members learn of this before any
     /// message that is sent here afterwards.
+    ///
+    /// # Errors
+    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
     pub async fn set_followed(&self, is_followed: bool) -> Result<(), Refused> {
         self.call(Input::Followed(is_followed)).await
     }
 
     /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
+    ///
+    /// # Errors
+    /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
     pub async fn kill(&self, node: NodeId, reason: KillReason) -> Result<(), Refused> {
         self.call(Input::Kill { node, reason }).await
     }
 
     /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings
     /// that are fixed at startup must not change, or the call is refused and nothing changes; see [`Input::Reconfigure`].
+    ///
+    /// # Errors
+    /// Also if a new node has no address, or this one is from a [`Builder`].
     pub async fn reconfigure(&self, config: Config) -> Result<(), Refused> {
+        if self
+            .cluster
+            .get()
+            .is_some_and(crate::ClusterHandle::is_built)
+        {
+            return Err(Refused::Built);
+        }
+        self.set_config(config).await
+    }
+
+    pub(crate) async fn set_config(&self, config: Config) -> Result<(), Refused> {
         let (reply, answer) = oneshot::channel();
         let control = Control::Reconfigure(Box::new(config), reply);
-        let applied = self.request(control, answer).await?;
-        applied.map_err(Refused::Rejected)
+        self.request(control, answer).await?
     }
 
     async fn call(&self, call: Input) -> Result<(), Refused> {
@@ -241,6 +312,9 @@ impl Node {
     }
 
     /// Returns the number of datagrams dropped or not sent since the start.
+    ///
+    /// # Errors
+    /// [`Refused::Ended`] if the node has ended.
     pub async fn counters(&self) -> Result<Counters, Refused> {
         let (reply, answer) = oneshot::channel();
         self.request(Control::Counters(reply), answer).await
@@ -248,20 +322,29 @@ impl Node {
 
     /// Returns the state of every link to every other node, ascending; none without knet, or while none of the node's addresses is on
     /// this machine.
+    ///
+    /// # Errors
+    /// [`Refused::Ended`] if the node has ended.
     pub async fn links(&self) -> Result<Vec<LinkStatus>, Refused> {
         let knet = self.statistics().await?.knet;
         Ok(knet.map(|knet| knet.links).unwrap_or_default())
     }
 
     /// Returns what the loop and the sockets have measured.
+    ///
+    /// # Errors
+    /// [`Refused::Ended`] if the node has ended.
     pub async fn statistics(&self) -> Result<Statistics, Refused> {
         let (reply, answer) = oneshot::channel();
         self.request(Control::Statistics(reply), answer).await
     }
 
     /// Leaves the cluster cleanly and waits for the end: pending messages are sent first, and the other nodes form their next
-    /// ring at once.
+    /// ring at once. This node's terms end at once, so stop their work first; other nodes take over without waiting for a lease.
     pub async fn leave(&self) -> Ended {
+        if let Some(cluster) = self.cluster.get() {
+            cluster.leave().await;
+        }
         // If the loop is gone, the node has already ended.
         let _ = self.outbox.control.send(Control::Leave).await;
         self.ended().await

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ringwright_node::group::Part;
 use ringwright_node::manager::{Change, ChangeError, CibVersion};
-use ringwright_node::{Config, Input, Node, Rejected};
+use ringwright_node::{Config, Input, Node, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Dropped, Mailbox, Member};
-use crate::{Counters, Statistics};
+use crate::{Counters, Refused, Statistics};
 
 /// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
 /// by then, so a short queue would waste visits on few small messages.
@@ -21,6 +21,31 @@ const LONG_MAX: usize = 32;
 
 /// Maximum number of control requests queued for the loop.
 const CONTROLS_MAX: usize = 32;
+
+/// Begins a datagram that isn't for the ring. No frame of Totem begins so.
+const DIRECT: &[u8; 8] = b"rwdirect";
+
+/// The subject of a datagram that isn't for the ring.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Topic {
+    Leases,
+    Addresses,
+}
+
+impl Topic {
+    pub(crate) const COUNT: usize = 2;
+
+    /// Returns the beginning of a datagram. knet writes the receiver into its last four bytes.
+    pub(crate) fn header(self) -> Vec<u8> {
+        [&DIRECT[..], &[self as u8, 0, 0, 0, 0]].concat()
+    }
+
+    /// Returns the number of a datagram's topic, and its content; `None` for a frame of the ring.
+    pub(crate) fn split(datagram: &Bytes) -> Option<(usize, Bytes)> {
+        let (header, content) = datagram.strip_prefix(DIRECT)?.split_first_chunk::<5>()?;
+        Some((header[0].into(), datagram.slice_ref(content)))
+    }
+}
 
 /// A closure to run on the node.
 pub(crate) type Query = Box<dyn FnOnce(Option<&Node>) + Send>;
@@ -40,13 +65,17 @@ pub(crate) enum Control {
     /// Passes an operator's call to the node; `None` before it has started.
     Call(Input, oneshot::Sender<Option<Result<(), Rejected>>>),
     /// Applies a new configuration after corosync.conf was reloaded.
-    Reconfigure(Box<Config>, oneshot::Sender<Result<(), Rejected>>),
+    Reconfigure(Box<Config>, oneshot::Sender<Result<(), Refused>>),
     /// Changes the shared configuration; `None` before the node has started.
     Change(Change, ChangeReply),
     /// Returns the number of datagrams dropped or not sent.
     Counters(oneshot::Sender<Counters>),
     /// Returns what the loop and the socket have measured.
     Statistics(oneshot::Sender<Statistics>),
+    /// Sends datagrams that begin with a [`Topic::header`], past the ring. They may be lost.
+    Direct(Vec<(NodeId, Bytes)>),
+    /// Passes the content of those that arrive on a topic to this channel.
+    Listen(Topic, mpsc::Sender<Bytes>),
     /// Leaves the cluster cleanly.
     Leave,
 }

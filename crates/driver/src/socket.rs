@@ -27,6 +27,11 @@ pub trait Transport: Send + 'static {
     /// On an error the loop retries, soon and then every second.
     fn bind(&mut self) -> impl Future<Output = io::Result<Self::Socket>> + Send;
 
+    /// Returns a node of this configuration for which it would have no address; the configuration is then refused. Default: none.
+    fn lacks_address(&self, _config: &Config) -> Option<NodeId> {
+        None
+    }
+
     /// Called when the node's configuration has changed, except for this node's address: `socket`, if there is one, and any socket
     /// bound from now on must send to [`Config::nodes`] and listen to them. The socket stays open and keeps its pending
     /// datagrams.

@@ -71,6 +71,19 @@ impl Udp {
     }
 }
 
+impl Udp {
+    /// Returns the address in an entry, or else the one that the node has so far.
+    fn address_of(&self, node: &ringwright_node::NodeEntry) -> Option<IpAddr> {
+        let known = || {
+            self.nodes
+                .iter()
+                .find(|(id, _)| *id == node.id)
+                .map(|(_, ip)| *ip)
+        };
+        node.links.first().copied().or_else(known)
+    }
+}
+
 impl Transport for Udp {
     type Socket = UdpSocket;
 
@@ -85,9 +98,16 @@ impl Transport for Udp {
         Ok(UdpSocket { kind, echo, udp })
     }
 
+    fn lacks_address(&self, config: &Config) -> Option<NodeId> {
+        let mut nodes = config.nodes().iter();
+        nodes
+            .find(|node| self.address_of(node).is_none())
+            .map(|node| node.id)
+    }
+
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut UdpSocket>) {
         let nodes = config.nodes().iter();
-        let listed = nodes.filter_map(|node| Some((node.id, *node.links.first()?)));
+        let listed = nodes.filter_map(|node| Some((node.id, self.address_of(node)?)));
         self.nodes = listed.collect();
         self.block_unlisted = config.block_unlisted();
         if let Some(socket) = socket {

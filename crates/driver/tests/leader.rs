@@ -14,6 +14,7 @@ const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 struct Cluster {
     peers: String,
+    directory: tempfile::TempDir,
     running: [Option<(Child, Option<ChildStdin>)>; 3],
     sender: mpsc::UnboundedSender<(usize, String)>,
     lines: mpsc::UnboundedReceiver<(usize, String)>,
@@ -26,6 +27,9 @@ impl Cluster {
         let leader = this.ancestors().nth(2).unwrap().join("examples/leader");
         let mut child = Command::new(leader)
             .args(["--me", &(index + 1).to_string(), "--peers", &self.peers])
+            .arg("--store")
+            .arg(self.directory.path().join(index.to_string()))
+            .env("HOME", self.directory.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .kill_on_drop(true)
@@ -58,10 +62,12 @@ impl Cluster {
 #[tokio::test]
 async fn another_node_takes_over_the_leadership() {
     let [low, high, ..] = std::process::id().to_le_bytes();
-    let addresses = [1, 2, 3].map(|node| Ipv4Addr::new(127, high, low, 100 + node).to_string());
+    let addresses =
+        [1, 2, 3].map(|node| format!("{}:740{node}", Ipv4Addr::new(127, high, low, 101)));
     let (sender, lines) = mpsc::unbounded_channel();
     let mut cluster = Cluster {
         peers: addresses.join(","),
+        directory: tempfile::tempdir().unwrap(),
         running: [None, None, None],
         sender,
         lines,

@@ -45,6 +45,7 @@ async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (N
     let [low, high, ..] = std::process::id().to_le_bytes();
     let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
     let node = Node::builder(me)
+        .key([7; 32])
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
         .token_timeout(Duration::from_secs(1))
         .start()
@@ -127,7 +128,12 @@ async fn commands_fail_without_a_majority() {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, 130 + id));
     let peers = || (1..=3).map(|id| (u32::from(id), address(id)));
-    let node = Node::builder(1).peers(peers()).start().await.unwrap();
+    let node = Node::builder(1)
+        .key([7; 32])
+        .peers(peers())
+        .start()
+        .await
+        .unwrap();
     let open = || node.replica("list", List::default());
     assert!(matches!(open().await, Err(OpenError::NoDirectory)));
     let replica = open()
@@ -186,6 +192,7 @@ async fn one_of_two(base: u8, me: u32) -> Node {
     let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
     let peers = (1..=2).map(|id| (u32::from(id), address(id)));
     let builder = Node::builder(me)
+        .key([7; 32])
         .peers(peers)
         .token_timeout(Duration::from_secs(1));
     builder.start().await.unwrap()

@@ -97,6 +97,7 @@ pub struct Config {
     pub(crate) mtu_interval: Duration,
     pub(crate) block_unlisted: bool,
     pub(crate) detours: bool,
+    pub(crate) reports_callers: bool,
     links: BTreeMap<u8, LinkOptions>,
     pub(crate) nodes: BTreeMap<NodeId, [Option<SocketAddr>; LINKS_MAX]>,
 }
@@ -140,6 +141,7 @@ impl Config {
             mtu_interval: Duration::from_secs(30),
             block_unlisted: true,
             detours: true,
+            reports_callers: false,
             links: BTreeMap::new(),
             nodes: BTreeMap::new(),
         }
@@ -200,6 +202,13 @@ impl Config {
     #[must_use]
     pub fn with_detours(mut self, detours: bool) -> Self {
         self.detours = detours;
+        self
+    }
+
+    /// Reports each [caller](crate::Event::Caller), for a cluster whose nodes and addresses change. Not a corosync setting. Default false.
+    #[must_use]
+    pub fn with_callers(mut self, reports: bool) -> Self {
+        self.reports_callers = reports;
         self
     }
 

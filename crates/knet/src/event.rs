@@ -37,8 +37,8 @@ pub enum Input<'a> {
     Refused {
         /// The link of the socket.
         link: u8,
-        /// The address that a datagram was sent to.
-        to: IpAddr,
+        /// The address and port that a datagram was sent to.
+        to: SocketAddr,
         /// The beginning of that datagram, as the report quotes it; 16 bytes are enough.
         quoted: &'a [u8],
     },
@@ -163,6 +163,9 @@ pub enum Event {
         /// Bytes of a message that fit into a packet, as `corosync-cfgtool -n` shows them.
         payload: u16,
     },
+    /// The last datagram is a ping with the cluster's credentials, from a node that isn't configured, or to which no link works. It may be
+    /// a replay: only an answer to a ping shows that the node is at its sender's address. See [`Config::with_callers`].
+    Caller(NodeId),
     /// Datagrams were dropped. Each reason is reported at once, then at most once a minute.
     Dropped {
         /// Why they were dropped.

@@ -23,7 +23,7 @@ fn recorded(network: &Network) -> Vec<Datagram> {
 /// Tells node 1 that the port of node 2 is closed, and quotes its last datagram.
 fn refuse(network: &mut Network, link: u8) {
     let last = network.log.iter().rfind(|datagram| datagram.from == 1);
-    let (to, quoted) = (address(2, link).ip(), &last.unwrap().bytes.clone());
+    let (to, quoted) = (address(2, link), &last.unwrap().bytes.clone());
     network.input(1, Input::Refused { link, to, quoted });
 }
 
@@ -133,7 +133,7 @@ fn a_report_must_quote_a_datagram() {
     network.set_cut(1, 2, 0, true);
     let theirs = recorded(&network).pop().unwrap().bytes;
     for quoted in [&[][..], &[0; 16], &theirs] {
-        let (link, to) = (0, address(2, 0).ip());
+        let (link, to) = (0, address(2, 0));
         network.input(1, Input::Refused { link, to, quoted });
         network.run(MILLIS * 100);
     }

@@ -77,6 +77,8 @@ pub struct Config {
     #[cfg_attr(feature = "snapshot", serde(default = "yes"))]
     block_unlisted: bool,
     quorum: Option<quorum::Options>,
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub(crate) is_quorum_told: bool,
     resources: Option<manager::Settings>,
     reserves: bool,
 }
@@ -99,6 +101,7 @@ impl Config {
             config_version: 0,
             block_unlisted: true,
             quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.id.0))),
+            is_quorum_told: false,
             resources: None,
             reserves: false,
             nodes,
@@ -140,6 +143,14 @@ impl Config {
     #[must_use]
     pub fn with_quorum(mut self, options: Option<quorum::Options>) -> Self {
         self.quorum = options;
+        self
+    }
+
+    /// Lets the caller decide on the quorum in place of votequorum, with [`Input::Quorate`](crate::Input::Quorate). The node starts
+    /// without one.
+    #[must_use]
+    pub fn with_told_quorum(mut self) -> Self {
+        (self.quorum, self.is_quorum_told) = (None, true);
         self
     }
 

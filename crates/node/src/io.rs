@@ -61,6 +61,8 @@ pub enum Input {
     },
     /// A votequorum call from an operator or this node's quorum device.
     Quorum(QuorumCall),
+    /// This partition has a quorum, or has none; [`Event::Quorum`] reports it. Ignored without [`Config::with_told_quorum`].
+    Quorate(bool),
     /// An operator asks all members to reread corosync.conf, like `corosync-cfgtool -R`. Every member, including this one, gets
     /// [`Event::Reload`].
     Reload,

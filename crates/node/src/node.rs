@@ -49,7 +49,7 @@ impl Node {
         now: Instant,
     ) -> Result<Self, ConfigError> {
         let engine = Engine::new(config.totem(), stable, seed, now)?;
-        let quorate = config.quorum().is_none();
+        let quorate = config.quorum().is_none() && !config.is_quorum_told;
         let manager = config.manager(now);
         let mut node = Self {
             config,
@@ -82,6 +82,7 @@ impl Node {
                 | Input::Resource(_)
                 | Input::Reserved(_)
                 | Input::Followed(_)
+                | Input::Quorate(_)
                 | Input::Leave => Ok(()),
                 _ => Err(Rejected::Leaving),
             };
@@ -147,6 +148,10 @@ impl Node {
                 payload,
             },
             Input::Quorum(call) => totem::Input::Quorum(call),
+            Input::Quorate(quorate) => {
+                self.on_told_quorum(quorate);
+                return Ok(());
+            }
             Input::Reload => totem::Input::Reload,
             Input::MulticastPart { pid, group, part } => {
                 totem::Input::MulticastPart { pid, group, part }
@@ -156,6 +161,17 @@ impl Node {
             Input::Reconfigure(config) => return self.reconfigure(now, *config),
         };
         self.engine.handle_input(now, input)
+    }
+
+    fn on_told_quorum(&mut self, quorate: bool) {
+        if self.config.is_quorum_told {
+            self.quorate = quorate;
+            self.outputs.push_back(Output::Event(Event::Quorum {
+                quorate,
+                members: self.engine.ring().members().to_vec(),
+                ring_id: self.ring_id(),
+            }));
+        }
     }
 
     fn reconfigure(&mut self, now: Instant, config: Config) -> Result<(), Rejected> {

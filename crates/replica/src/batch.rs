@@ -6,6 +6,18 @@ use core::mem::take;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+/// Precedes a payload that has a fence. No payload begins with it.
+const FENCED: u8 = 2;
+
+/// The right to issue commands, such as a leader's. A command is refused once one with the same name and a higher token is committed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fence {
+    /// What the right is to. A replica remembers each name for good.
+    pub name: Vec<u8>,
+    /// A number that is higher for each new holder.
+    pub token: u64,
+}
+
 /// A client's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Command<'a> {
@@ -18,6 +30,8 @@ pub(crate) struct Command<'a> {
     pub(crate) awaited: u64,
     /// `None` if the command was withdrawn.
     pub(crate) payload: Option<&'a [u8]>,
+    /// The name and the token of its [`Fence`].
+    pub(crate) fence: Option<(&'a [u8], u64)>,
 }
 
 /// Consecutive commands of one process.
@@ -41,11 +55,22 @@ pub(crate) fn push(payloads: &mut Vec<u8>, payload: Option<&[u8]>) {
     payloads.extend_from_slice(payload.unwrap_or_default());
 }
 
+/// Appends the fence of the next payload.
+pub(crate) fn push_fence(payloads: &mut Vec<u8>, fence: &Fence) {
+    let pushed = postcard::to_extend(&(FENCED, &fence.name, fence.token), take(payloads));
+    *payloads = pushed.expect("serialization to a vector never fails");
+}
+
 impl Batch {
     /// Returns the commands, up to the first that is malformed.
     pub(crate) fn commands(&self) -> impl Iterator<Item = Command<'_>> {
         let mut rest = &self.payloads[..];
         (self.first..u64::MAX).map_while(move |number| {
+            let mut fence = None;
+            if let [FENCED, after @ ..] = rest {
+                let (found, after) = postcard::take_from_bytes(after).ok()?;
+                (fence, rest) = (Some(found), after);
+            }
             let payload;
             (payload, rest) = postcard::take_from_bytes(rest).ok()?;
             Some(Command {
@@ -54,6 +79,7 @@ impl Batch {
                 number,
                 awaited: self.awaited,
                 payload,
+                fence,
             })
         })
     }

@@ -108,7 +108,9 @@ impl<'a> Election<'a> {
         }
         if self.founds() {
             let mut all = self.hellos.iter();
-            if let Some((node, _)) = all.find(|(_, hello)| hello.voters != *voters) {
+            if let Some((node, _)) =
+                all.find(|(node, it)| voters.contains(node) && it.voters != *voters)
+            {
                 return Err(Obstacle::Disagrees(*node));
             }
             if !is_complete {

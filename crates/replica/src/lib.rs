@@ -35,6 +35,7 @@ mod sessions;
 
 use alloc::vec::Vec;
 
+pub use batch::Fence;
 pub use config::Config;
 pub use election::Obstacle;
 pub use log::{File, Log, Record, Trust};

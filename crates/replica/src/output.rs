@@ -52,6 +52,8 @@ pub enum Output {
         /// The result of [`State::apply`]; `None` if it has panicked, and all replicas have skipped the command.
         reply: Option<Vec<u8>>,
     },
+    /// The command with this number wasn't applied, because a higher token has passed its [fence](Replica::command_as).
+    Deposed(u64),
     /// The state now has everything that was committed when this read was requested: see [`Replica::read`].
     Read(u64),
     /// The voters have changed.

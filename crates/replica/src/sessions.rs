@@ -20,6 +20,8 @@ pub(crate) struct Sessions {
     pub(crate) commands: u64,
     /// The indices of the latest commands that were skipped.
     skipped: BTreeSet<u64>,
+    /// The highest token of each fence.
+    fences: BTreeMap<Vec<u8>, u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +31,8 @@ struct Session {
     last: u64,
     /// Replies that the process may not have yet, in the order of their numbers; `None` for a command that was skipped.
     answers: VecDeque<(u64, Option<Vec<u8>>)>,
+    /// The same for commands that a fence has refused.
+    refused: VecDeque<u64>,
 }
 
 impl Sessions {
@@ -55,7 +59,19 @@ impl Sessions {
             .pop_front_if(|(oldest, _)| *oldest < command.awaited)
             .is_some()
         {}
-        if let Some(payload) = command.payload {
+        while session
+            .refused
+            .pop_front_if(|it| *it < command.awaited)
+            .is_some()
+        {}
+        let is_refused = command.fence.is_some_and(|(name, token)| {
+            let highest = self.fences.entry(name.to_vec()).or_default();
+            *highest = token.max(*highest);
+            token < *highest
+        });
+        if is_refused {
+            session.refused.push_back(command.number);
+        } else if let Some(payload) = command.payload {
             let index = self.commands + 1;
             if skips.contains(&index) {
                 session.answers.push_back((command.number, None));
@@ -97,6 +113,12 @@ impl Sessions {
         Some(&answers[at.ok()?].1)
     }
 
+    /// Returns true if a fence has refused a process's command.
+    pub(crate) fn is_refused(&self, node: u32, incarnation: u64, number: u64) -> bool {
+        let session = self.session(node, incarnation);
+        session.is_some_and(|it| it.refused.binary_search(&number).is_ok())
+    }
+
     /// Returns the number of a process's last applied command.
     pub(crate) fn last(&self, node: u32, incarnation: u64) -> u64 {
         self.session(node, incarnation).map_or(0, |it| it.last)
@@ -125,6 +147,7 @@ mod tests {
                 number,
                 awaited,
                 payload: Some(&[1]),
+                fence: None,
             };
             sessions
                 .apply(&command, &BTreeSet::new(), &mut sum)

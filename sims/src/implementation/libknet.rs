@@ -192,7 +192,7 @@ impl Libknet {
             Input::Refused { link, to, .. } => {
                 let hit = |known: &&mut Link| known.settings.number == link;
                 let links = self.links.iter_mut().filter(hit);
-                for link in links.filter(|link| link.address.ip() == to) {
+                for link in links.filter(|link| link.address == to) {
                     link.is_refused = link.is_up;
                 }
             }

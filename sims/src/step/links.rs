@@ -182,10 +182,10 @@ impl Step {
     pub(super) fn refuse_on_link(&mut self, flight: &Flight) -> bool {
         let sockets = self.network.sockets(flight.to).iter();
         let mut own = sockets.filter(|socket| socket.address == flight.destination);
-        let Some(link) = own.next().and_then(|socket| socket.link) else {
+        let Some((link, port)) = own.next().and_then(|it| Some((it.link?, it.port))) else {
             return false;
         };
-        let (to, quoted) = (flight.source, &[]);
+        let (to, quoted) = ((flight.source, port).into(), &[]);
         self.link_input(flight.to, Input::Refused { link, to, quoted });
         true
     }

@@ -118,13 +118,13 @@ impl Disk {
         state.restart();
     }
 
-    /// Flips one bit in the largest file, before the zeros at its end. Do this while the machine is off.
+    /// Flips one bit in one of the largest files, before the zeros at its end. Do this while the machine is off.
     pub fn flip_bit(&self, rng: &mut Rng) {
         let bit = 1 << rng.below(8);
         self.damage(rng, |file, at| file[at] ^= bit);
     }
 
-    /// Cuts the largest file short, before the zeros at its end. Do this while the machine is off.
+    /// Cuts one of the largest files short, before the zeros at its end. Do this while the machine is off.
     pub fn lose_end(&self, rng: &mut Rng) {
         self.damage(rng, Vec::truncate);
     }
@@ -147,7 +147,14 @@ impl Disk {
 
     fn damage(&self, rng: &mut Rng, damage: impl FnOnce(&mut Vec<u8>, usize)) {
         let mut files = self.backup();
-        if let Some(file) = files.0.values_mut().max_by_key(|file| file.len())
+        let largest = files.0.values().map(Vec::len).max().unwrap_or(0);
+        let mut large: Vec<_> = files
+            .0
+            .values_mut()
+            .filter(|file| file.len() > largest / 2)
+            .collect();
+        let chosen = index(rng.below(large.len().max(1) as u64));
+        if let Some(file) = large.get_mut(chosen)
             && let Some(last) = file.iter().rposition(|byte| *byte != 0)
         {
             // What was written last matters most, so distances from the end are spread over all their magnitudes.

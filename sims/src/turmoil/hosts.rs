@@ -37,8 +37,8 @@ const HEADER_LEN: usize = 9;
 /// let hosts = Hosts::new(7);
 /// for me in 1..=3 {
 ///     hosts.add(&mut sim, &format!("n{me}"), move || async move {
-///         let peers = (1..=3).map(|id| (id, turmoil::lookup(format!("n{id}"))));
-///         let node = ringwright::Node::builder(me).peers(peers).store("/var/lib/app").start().await?;
+///         let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
+///         let node = ringwright::Node::builder(me).peers(peers).key([7; 32]).store("/var/lib/app").start().await?;
 ///         node.lead("indexer").await?.won().await?;
 ///         std::future::pending().await
 ///     });
@@ -249,7 +249,7 @@ fn receive(system: &System, (peer, own): (IpAddr, IpAddr), mut rest: &[u8], answ
         };
         rest = after;
         match kind {
-            REFUSAL => system.refuse(peer, to, bytes),
+            REFUSAL => system.refuse(from, to, bytes),
             PACKET if to.port() == 0 && system.conditions.borrow().filters_pings => {}
             PACKET if to.port() == 0 => answers.push(PONG, 0, from, &[]),
             _ => {

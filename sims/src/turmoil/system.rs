@@ -161,8 +161,8 @@ impl System {
         Delivery::Queued
     }
 
-    /// Tells the socket at `to` that the host `by` has refused a datagram that began with these bytes.
-    pub(super) fn refuse(&self, by: IpAddr, to: SocketAddr, datagram: &[u8]) {
+    /// Tells the socket at `to` that the host of `by` has refused a datagram that began with these bytes.
+    pub(super) fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
         let mut quoted = [0; QUOTED_LEN];
         let len = datagram.len().min(QUOTED_LEN);
         quoted[..len].copy_from_slice(&datagram[..len]);
@@ -204,7 +204,10 @@ impl System {
 }
 
 impl host::Host for System {
-    fn bind(&self, address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>> {
+    fn bind(&self, mut address: SocketAddr, may_fragment: bool) -> io::Result<Box<dyn Endpoint>> {
+        if let Some(own) = self.address.filter(|_| address.ip().is_unspecified()) {
+            address.set_ip(own);
+        }
         if self.address.is_some_and(|own| own != address.ip()) {
             return Err(io::ErrorKind::AddrNotAvailable.into());
         }
@@ -221,6 +224,10 @@ impl host::Host for System {
             address,
             may_fragment,
         }))
+    }
+
+    fn resolve(&self, name: &str) -> Option<IpAddr> {
+        Some(::turmoil::lookup(name))
     }
 
     fn disk(&self) -> Arc<dyn host::Disk> {

@@ -84,7 +84,8 @@ impl Turmoil {
                 self.network.overflow(at, flight.from, flight.to);
             }
         } else if host.implementation().hears_refusals() || self.network.link_of(flight).is_some() {
-            host.system.refuse(flight.source, to, &flight.bytes);
+            host.system
+                .refuse((flight.source, to.port()).into(), to, &flight.bytes);
         }
     }
 

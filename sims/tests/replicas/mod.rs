@@ -1,5 +1,6 @@
 //! Replicas on the production code, with the stories of their disks and their operators.
 
+mod cluster;
 mod damage;
 mod own_store;
 mod service;
@@ -10,7 +11,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, Machine, OpenError, Replication};
-use ringwright::{Node, Replica, State};
+use ringwright::{Builder, Node, Replica, State};
 use ringwright_sims::Hosts;
 use ringwright_sims::turmoil::Files;
 use serde::{Deserialize, Serialize};
@@ -43,6 +44,14 @@ struct Lab {
     sim: Sim<'static>,
     hosts: Hosts,
     work: BTreeMap<u32, Work>,
+    /// How each host builds its node at its next boot.
+    builders: Rc<RefCell<BTreeMap<u32, Builder>>>,
+}
+
+/// Returns the builder of a node that is started with the peers 1 to `count`.
+fn builder(me: u32, count: u32) -> Builder {
+    let peers = (1..=count).map(|id| (id, name(id)));
+    Node::builder(me).key([7; 32]).peers(peers).store("/data")
 }
 
 fn name(id: u32) -> String {
@@ -51,6 +60,11 @@ fn name(id: u32) -> String {
 
 impl Lab {
     fn new(count: u32, seed: u64) -> Self {
+        Self::with((1..=count).map(|me| builder(me, count)), seed)
+    }
+
+    fn with(nodes: impl IntoIterator<Item = Builder>, seed: u64) -> Self {
+        let builders = Rc::new(RefCell::new((1..).zip(nodes).collect::<BTreeMap<u32, _>>()));
         let mut builder = turmoil::Builder::new();
         builder
             .rng_seed(seed)
@@ -63,17 +77,13 @@ impl Lab {
             Hosts::new(seed),
             BTreeMap::new(),
         );
-        for me in 1..=count {
+        for me in (1..).take(builders.borrow().len()) {
+            let builders = builders.clone();
             let queue: Work = Work::clone(work.entry(me).or_default());
             hosts.add(&mut sim, &name(me), move || {
-                let queue = queue.clone();
+                let (queue, builder) = (queue.clone(), builders.borrow()[&me].clone());
                 async move {
-                    let peers = (1..=count).map(|id| (id, turmoil::lookup(name(id))));
-                    let node = Node::builder(me)
-                        .peers(peers)
-                        .store("/data")
-                        .start()
-                        .await?;
+                    let node = builder.start().await?;
                     loop {
                         for task in queue.take() {
                             tokio::task::spawn_local(task(node.clone()));
@@ -83,7 +93,12 @@ impl Lab {
                 }
             });
         }
-        Self { sim, hosts, work }
+        Self {
+            sim,
+            hosts,
+            work,
+            builders,
+        }
     }
 
     /// Begins a task on a host.

@@ -3,13 +3,13 @@
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
-use ringwright_node::{Config, Input, Instant, Node, Rejected};
+use ringwright_node::{Config, Input, Instant, Node, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Dropped, Member};
-use crate::{Counters, Ended, Executor, Socket, Statistics, Store, Transport};
+use crate::{Counters, Ended, Executor, Refused, Socket, Statistics, Store, Transport};
 
 impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
     fn statistics(&self) -> Statistics {
@@ -75,7 +75,19 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 let _ = reply.send(answer);
             }
             Some(Control::Reconfigure(config, reply)) => {
-                let _ = reply.send(self.reconfigure(*config));
+                let result = match self.transport.lacks_address(&config) {
+                    Some(node) => Err(Refused::NoAddress(node)),
+                    None => self.reconfigure(*config).map_err(Refused::Rejected),
+                };
+                let _ = reply.send(result);
+            }
+            Some(Control::Direct(datagrams)) => {
+                let datagrams = datagrams.into_iter();
+                self.outgoing
+                    .extend(datagrams.map(|(to, bytes)| (Target::Node(to), bytes)));
+            }
+            Some(Control::Listen(topic, listener)) => {
+                self.listeners[topic as usize] = Some(listener);
             }
             Some(Control::Change(change, reply)) => {
                 if self.node.is_none() {

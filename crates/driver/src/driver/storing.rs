@@ -119,6 +119,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     query @ Some(Control::Query(_) | Control::Counters(_) | Control::Statistics(_)),
                     _,
                 ) => self.on_control(query)?,
+                (Some(Control::Direct(_)), _) => {}
                 (other, _) => waiting.extend(other),
             }
         }

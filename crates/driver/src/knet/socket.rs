@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_knet::{Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots};
 use ringwright_node::{Instant, LinkHint, NodeId, Target};
+use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time;
 
@@ -78,6 +79,9 @@ struct Layer {
     /// Messages for the node.
     arrived: Batch,
     hints: VecDeque<LinkHint>,
+    /// Who gets to know the callers, and the sender of the last datagram.
+    callers: Option<mpsc::Sender<(u32, SocketAddr)>>,
+    sender: Option<SocketAddr>,
     /// Number of inputs, and the times of some.
     inputs: u64,
     measured: KnetStatistics,
@@ -160,6 +164,12 @@ impl Layer {
                 Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
                 Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
                 Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
+                Output::Event(Event::Caller(node)) => {
+                    if let Some((callers, from)) = self.callers.as_ref().zip(self.sender) {
+                        // It will call again.
+                        let _ = callers.try_send((node.0, from));
+                    }
+                }
                 Output::Event(event) => {
                     if let Event::LinkUp { node, .. } = event {
                         self.hints.push_back(LinkHint::ProcessUp(node));
@@ -202,7 +212,10 @@ impl KnetSocket {
     pub(super) fn bind(knet: &Knet) -> io::Result<Self> {
         let seed = secret()?;
         let clock = Clock::start()?;
-        let slots = Slots::new(knet.links.credentials.as_ref(), &seed);
+        let mut slots = Slots::new(knet.links.credentials.as_ref(), &seed);
+        if let Some(next) = &knet.links.next {
+            slots.prepare(Some(next));
+        }
         let protocol = Protocol::new(clock.now(), knet.links.config.clone(), slots);
         let protocol = protocol.map_err(io::Error::other)?;
         Ok(Self {
@@ -217,6 +230,8 @@ impl KnetSocket {
                 sent: 0,
                 arrived: Batch::new(),
                 hints: VecDeque::new(),
+                callers: knet.callers.clone(),
+                sender: None,
                 inputs: 0,
                 measured: KnetStatistics::default(),
             },
@@ -363,6 +378,7 @@ fn read_port(layer: &mut Layer, link: u8, port: &mut Port) -> io::Result<bool> {
         }
         let mut received = None;
         let drained = port.receive_in_place(|bytes, from| {
+            layer.sender = Some(from);
             let (now, from) = (
                 *received.get_or_insert_with(|| layer.clock.now()),
                 from.ip(),
@@ -422,9 +438,14 @@ impl Socket for KnetSocket {
         }
         for link in links() {
             while let Some(address) = self.ports.ends[usize::from(link)].echo.answer() {
-                let mut paths = self.layer.protocol.config().paths(link);
-                if let Some((node, _)) = paths.find(|(_, known)| known.ip() == address) {
-                    return Some(LinkHint::HostUp(node));
+                // Several nodes may share a host.
+                let paths = self.layer.protocol.config().paths(link);
+                let nodes = paths.filter(|(_, known)| known.ip() == address);
+                self.layer
+                    .hints
+                    .extend(nodes.map(|(node, _)| LinkHint::HostUp(node)));
+                if let Some(hint) = self.layer.hints.pop_front() {
+                    return Some(hint);
                 }
             }
         }

@@ -78,7 +78,7 @@ impl fmt::Display for Waiting {
     }
 }
 
-pub(super) fn list(nodes: &BTreeSet<u32>) -> String {
+pub(crate) fn list(nodes: &BTreeSet<u32>) -> String {
     let nodes: Vec<_> = nodes.iter().map(u32::to_string).collect();
     nodes.join(", ")
 }
@@ -93,6 +93,8 @@ pub enum ApplyError {
     Unknown(Waiting),
     /// `apply` has panicked, and all replicas have skipped the command.
     Panicked,
+    /// The command's term is over. The command was not applied, and never will be.
+    Deposed,
     /// The command can't be encoded and decoded again, and was not applied; or it was, and the same holds for its reply.
     Unreadable,
     /// The call makes no sense now, for this reason. Nothing was changed.
@@ -113,6 +115,7 @@ impl fmt::Display for ApplyError {
                 "timeout: the command may have been applied, or may be later{waiting}"
             ),
             Self::Panicked => f.write_str("the command has panicked, and was skipped"),
+            Self::Deposed => f.write_str("this node's term is over: nothing was changed"),
             Self::Unreadable => f.write_str("the command or its reply cannot be encoded"),
             Self::Refused(why) => f.write_str(why),
             Self::Ended(why) => write!(f, "the replica has ended: {why}"),

@@ -10,6 +10,7 @@ mod parts;
 mod snapshots;
 mod state;
 mod task;
+mod ties;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -21,19 +22,23 @@ use std::pin::Pin;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use ringwright_replica::Fence;
 pub use ringwright_replica::{Culprit, Failure, Obstacle, Status, Trust};
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
+use tracing::Instrument;
 
-use crate::Node;
+use crate::{Node, Term};
+pub(crate) use error::list;
 pub use error::{ApplyError, OpenError, Waiting};
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
 use task::{Channels, Request};
+pub(crate) use ties::{Pulse, Ties};
 
 /// The commands of one process that may be under way, in KiB, of which each takes at least one. Further ones wait.
 const ROOM: u32 = 4096;
 /// Default timeout of commands and reads. After the loss of a node, a fast ring recovers in less than a second.
-const TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Settings of a replica: see [`Node::replica`]. Await it to start the replica.
 #[must_use]
@@ -78,6 +83,9 @@ impl Node {
     ///
     /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters at the cluster's first start, when one node's becomes that
     /// of all. `docs/REPLICAS.md` describes the guarantees and their cost.
+    ///
+    /// # Errors
+    /// When awaited: an [`OpenError`], for example if there is no directory, or the replica runs already.
     pub fn replica<S: Machine>(&self, name: &str, state: S) -> Replication<S> {
         Replication {
             node: self.clone(),
@@ -93,9 +101,11 @@ impl Node {
 }
 
 impl<S: Machine> Replication<S> {
-    /// Sets the *voters* at the first start: a command is committed once a majority of them has stored it. Must be the same on all
-    /// nodes. Default: the nodelist. Exclude nodes that don't run this program, such as those that run corosync. Later,
-    /// [`Replica::add`] and [`Replica::remove`] change them.
+    /// Gives the replica *voters* of its own: a command is committed once a majority of them has stored it. These are the first ones, the
+    /// same on all nodes; [`Replica::add`] and [`Replica::remove`] change them.
+    ///
+    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, it is the nodelist at the first
+    /// start; exclude nodes that don't run this program.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.among = Some(nodes.into_iter().collect());
         self
@@ -128,37 +138,64 @@ impl<S: Machine> Replication<S> {
     }
 
     async fn start(self) -> Result<Replica<S>, OpenError> {
-        let Self {
-            node,
-            name,
-            timeout,
-            ..
-        } = self;
-        task::group_name(&name).map_err(OpenError::Refused)?;
         if self.directory.is_none() && !self.in_memory {
             return Err(OpenError::NoDirectory);
         }
-        let (opened, claim) = open::open(self.state, &name, self.directory, self.backup).await?;
-        let claim = Arc::new(claim);
-        let (sender, requests) = mpsc::unbounded_channel();
-        let ((changes, watcher), end) = (watch::channel(0), Arc::<OnceLock<String>>::default());
+        let prepared = prepare(self.state, &self.name, self.directory, self.backup).await?;
+        prepared.start(self.node, self.among, self.timeout).await
+    }
+}
+
+/// A replica whose files are open, and that still needs a node.
+pub(crate) struct Prepared<S> {
+    name: String,
+    opened: open::Opened<S>,
+    claim: open::Claim,
+}
+
+pub(crate) async fn prepare<S: Machine>(
+    state: S,
+    name: &str,
+    directory: Option<PathBuf>,
+    backup: Option<PathBuf>,
+) -> Result<Prepared<S>, OpenError> {
+    task::group_name(name).map_err(OpenError::Refused)?;
+    let (opened, claim) = open::open(state, name, directory, backup).await?;
+    Ok(Prepared {
+        name: name.into(),
+        opened,
+        claim,
+    })
+}
+
+impl<S: Machine> Prepared<S> {
+    pub(crate) async fn start(
+        self,
+        node: Node,
+        among: Option<BTreeSet<u32>>,
+        timeout: Duration,
+    ) -> Result<Replica<S>, OpenError> {
+        let ((sender, requests), claim) = (mpsc::unbounded_channel(), Arc::new(self.claim));
         let channels = Channels {
             requests,
-            changes,
-            end: end.clone(),
+            changes: watch::Sender::default(),
+            pulse: watch::Sender::default(),
+            end: Arc::default(),
             claim: Arc::downgrade(&claim),
         };
-        let started = task::start(node, &name, (self.among, timeout), opened, channels);
-        started.await.map_err(OpenError::Refused)?;
-        Ok(Replica(Arc::new(Handle {
-            name,
+        let handle = Handle {
+            name: self.name,
             requests: sender,
-            changes: watcher,
-            end,
+            changes: channels.changes.subscribe(),
+            pulse: channels.pulse.subscribe(),
+            end: channels.end.clone(),
             _claim: claim,
             room: Arc::new(Semaphore::new(ROOM as usize)),
             timeout,
-        })))
+        };
+        let started = task::start(node, &handle.name, (among, timeout), self.opened, channels);
+        started.await.map_err(OpenError::Refused)?;
+        Ok(Replica(Arc::new(handle)))
     }
 }
 
@@ -167,7 +204,8 @@ impl<S: Machine> IntoFuture for Replication<S> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(self.start())
+        let span = self.node.span.clone();
+        Box::pin(self.start().instrument(span))
     }
 }
 
@@ -178,6 +216,7 @@ struct Handle<S> {
     name: String,
     requests: mpsc::UnboundedSender<Request<S>>,
     changes: watch::Receiver<u64>,
+    pulse: watch::Receiver<Pulse>,
     /// Why the task has ended.
     end: Arc<OnceLock<String>>,
     _claim: Arc<open::Claim>,
@@ -218,7 +257,7 @@ impl fmt::Display for Forced {
             write!(
                 f,
                 "; shut out until their files are deleted: node {}",
-                error::list(&self.shut_out)
+                list(&self.shut_out)
             )?;
         }
         Ok(())
@@ -232,6 +271,26 @@ impl<S: Machine> Replica<S> {
     /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be. Both name the nodes
     /// that were awaited.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
+        self.issue(command, None).await
+    }
+
+    /// Like [`Replica::apply`], for a command that only a leader, or the owner of a shard, may issue. However late it arrives, it is never
+    /// applied after the next owner's node has read or changed this replica.
+    ///
+    /// # Errors
+    /// [`ApplyError::Deposed`] if the term is over. Otherwise as [`Replica::apply`].
+    pub async fn apply_as(&self, term: &Term, command: S::Command) -> Result<S::Reply, ApplyError> {
+        if !term.is_valid() {
+            return Err(ApplyError::Deposed);
+        }
+        self.issue(command, Some(term.fence())).await
+    }
+
+    async fn issue(
+        &self,
+        command: S::Command,
+        fence: Option<Fence>,
+    ) -> Result<S::Reply, ApplyError> {
         let command = codec::encode(&command).ok_or(ApplyError::Unreadable)?;
         let share = u32::try_from(command.len() >> 10).map_or(ROOM, |it| it.clamp(1, ROOM));
         let room = match self.0.room.clone().try_acquire_many_owned(share) {
@@ -241,6 +300,7 @@ impl<S: Machine> Replica<S> {
         let reply = self
             .ask(|reply| Request::Apply {
                 command,
+                fence,
                 reply,
                 room,
             })
@@ -289,7 +349,8 @@ impl<S: Machine> Replica<S> {
     /// Adds a voter. It must already run this program, and first has to catch up. Does nothing if it is a voter.
     ///
     /// # Errors
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time. It may be later.
+    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] if the replica has the
+    /// cluster's voters, and this node isn't one: use [`Node::add_peer`].
     pub async fn add(&self, node: u32) -> Result<(), ApplyError> {
         self.ask(|reply| Request::ChangeVoter(node, true, reply))
             .await?
@@ -298,7 +359,8 @@ impl<S: Machine> Replica<S> {
     /// Removes a voter, for example because its machine is gone for good.
     ///
     /// # Errors
-    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter.
+    /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter, and
+    /// for one of the cluster's if the replica has those: use [`Node::remove_peer`].
     pub async fn remove(&self, node: u32) -> Result<(), ApplyError> {
         self.ask(|reply| Request::ChangeVoter(node, false, reply))
             .await?
@@ -379,13 +441,20 @@ impl<S: Machine> Replica<S> {
         let (reply, answer) = oneshot::channel();
         // If the task has ended, so has the answer.
         let _ = self.0.requests.send(request(reply));
-        let why = || {
-            self.0
-                .end
-                .get()
-                .map_or("its task was ended", String::as_str)
-                .to_owned()
-        };
-        answer.await.map_err(|_| ApplyError::Ended(why()))
+        answer
+            .await
+            .map_err(|_| ApplyError::Ended(self.why_ended()))
+    }
+
+    pub(crate) fn why_ended(&self) -> String {
+        self.0
+            .end
+            .get()
+            .map_or("its task was ended", String::as_str)
+            .to_owned()
+    }
+
+    pub(crate) fn pulse(&self) -> watch::Receiver<Pulse> {
+        self.0.pulse.clone()
     }
 }

@@ -32,7 +32,7 @@ impl Outgoing {
     pub(super) fn new(session: GroupSender) -> Self {
         let (messages, mut queue) = mpsc::unbounded_channel::<(u64, Vec<u8>)>();
         let (cancellations, current) = watch::channel(0);
-        tokio::spawn(host::in_process(async move {
+        host::spawn(async move {
             while let Some((before, message)) = queue.recv().await {
                 // The replica's task notices if the session has ended.
                 if message.len() <= PART {
@@ -45,7 +45,7 @@ impl Outgoing {
                     }
                 }
             }
-        }));
+        });
         Self {
             messages,
             cancellations,

@@ -3,7 +3,6 @@
 mod change;
 mod executor;
 mod jobs;
-mod leader;
 mod saver;
 
 use std::collections::BTreeMap;
@@ -14,8 +13,6 @@ use ringwright_node::{Config, NodeEntry};
 use tokio::sync::Mutex;
 
 pub use executor::{Executor, NoExecutor};
-pub use leader::Leadership;
-pub(crate) use leader::start;
 
 use crate::Store;
 use crate::clock::Clock;
@@ -23,7 +20,6 @@ use crate::feed::{Feed, NodeEvent};
 use crate::log::Log;
 use crate::request::ChangeReply;
 use jobs::Jobs;
-use leader::Leaders;
 use saver::ConfigSaver;
 
 /// The loop's state for resources.
@@ -34,13 +30,6 @@ pub(crate) struct Resources<E> {
     /// Pending replies to changes, and the number of the last change.
     changes: BTreeMap<u64, ChangeReply>,
     last_change: u64,
-}
-
-/// The state for resources in handles to the node.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Handle {
-    /// Only for nodes started by [`Node::builder`](crate::Node::builder).
-    leaders: Option<Leaders>,
 }
 
 /// Loads the stored configuration of resources for a node that has a manager.

@@ -263,7 +263,7 @@ impl Port {
     pub(crate) fn refused(&self) -> Option<IpAddr> {
         loop {
             if let Report::Refused(address, _) = self.report()? {
-                return Some(address);
+                return Some(address.ip());
             }
         }
     }
@@ -393,7 +393,7 @@ mod tests {
                     break report;
                 }
             };
-            assert_eq!(report, Report::Refused(closed.ip(), *b"nobody is there\0"));
+            assert_eq!(report, Report::Refused(closed, *b"nobody is there\0"));
         }
     }
 }

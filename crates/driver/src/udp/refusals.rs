@@ -45,7 +45,7 @@ mod queue {
             Some(&mut control),
             MsgFlags::MSG_ERRQUEUE | MsgFlags::MSG_DONTWAIT,
         )?;
-        let Some(to) = message.address.and_then(ip) else {
+        let Some(to) = message.address.and_then(socket_address) else {
             return Ok(Report::Other);
         };
         let error = message.cmsgs()?.find_map(|control| match control {
@@ -58,7 +58,7 @@ mod queue {
         };
         let is_local = error.ee_origin == libc::SO_EE_ORIGIN_LOCAL;
         Ok(match i32::try_from(error.ee_errno) {
-            Ok(libc::EMSGSIZE) if is_local => Report::TooLong(to, error.ee_info),
+            Ok(libc::EMSGSIZE) if is_local => Report::TooLong(to.ip(), error.ee_info),
             Ok(libc::ECONNREFUSED) if !is_local => Report::Refused(to, quoted),
             _ => Report::Other,
         })
@@ -88,9 +88,15 @@ mod queue {
         error.raw_os_error() == Some(libc::EMSGSIZE)
     }
 
-    fn ip(address: SockaddrStorage) -> Option<IpAddr> {
-        let v4 = address.as_sockaddr_in().map(|v4| IpAddr::V4(v4.ip()));
-        v4.or_else(|| address.as_sockaddr_in6().map(|v6| IpAddr::V6(v6.ip())))
+    fn socket_address(address: SockaddrStorage) -> Option<std::net::SocketAddr> {
+        let v4 = address
+            .as_sockaddr_in()
+            .map(|v4| (v4.ip(), v4.port()).into());
+        v4.or_else(|| {
+            address
+                .as_sockaddr_in6()
+                .map(|v6| (v6.ip(), v6.port()).into())
+        })
     }
 }
 

@@ -3,6 +3,8 @@
 use alloc::vec::Vec;
 use core::fmt;
 
+use hmac::{Hmac, KeyInit, Mac};
+use sha2::Sha256;
 use subtle::ConstantTimeEq;
 use zeroize::Zeroizing;
 
@@ -42,6 +44,24 @@ impl Key {
         }
         let len = file.len().min(KEY_LEN_MAX);
         Ok(Self(Zeroizing::new(file[..len].to_vec())))
+    }
+
+    /// Derives a key from a secret of any length, by HMAC-SHA-256 in counter mode (NIST SP 800-108). Another `context` gives an unrelated
+    /// key. This doesn't make a password harder to guess.
+    #[must_use]
+    #[expect(clippy::missing_panics_doc, reason = "HMAC takes any key")]
+    pub fn derive(secret: &[u8], context: &[u8]) -> Self {
+        let mut bytes = Zeroizing::new(Vec::with_capacity(KEY_LEN_MIN));
+        for counter in (1..=u8::MAX).take(KEY_LEN_MIN / 32) {
+            let mac = Hmac::<Sha256>::new_from_slice(secret).expect("HMAC takes any key");
+            bytes.extend(
+                mac.chain_update([counter])
+                    .chain_update(context)
+                    .finalize()
+                    .into_bytes(),
+            );
+        }
+        Self(bytes)
     }
 
     pub(super) fn bytes(&self) -> &[u8] {

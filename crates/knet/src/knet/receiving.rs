@@ -14,7 +14,7 @@ use crate::mtu::Discovery;
 use crate::outbox::read_clock;
 use crate::packet::{Body, Data, Packet, Ping, Probe};
 use crate::policy::LinkSet;
-use crate::{Cause, DropReason, Output};
+use crate::{Cause, DropReason, Event, Output};
 
 impl Knet {
     pub(super) fn receive(
@@ -36,9 +36,19 @@ impl Knet {
             self.measure();
         }
         let packet = Packet::decode(&bytes[range]).map_err(|_| DropReason::Malformed)?;
-        let index = self
-            .find(NodeId(packet.node.into()))
-            .ok_or(DropReason::Node)?;
+        let node = NodeId(packet.node.into());
+        let index = self.find(node);
+        if self.config.reports_callers
+            && matches!(packet.body, Body::Ping(_))
+            && ![NodeId(0), self.config.me].contains(&node)
+            && index.is_none_or(|index| !self.hosts[index].is_direct())
+        {
+            self.outbox.event(Event::Caller(node));
+            if index.is_none() {
+                return Ok(());
+            }
+        }
+        let index = index.ok_or(DropReason::Node)?;
         self.on_packet(now, index, (link, from), packet.body, len)
     }
 

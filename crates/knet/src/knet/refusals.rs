@@ -3,7 +3,7 @@
 //! A report counts only if it quotes a datagram of this node, which a stranger off the path can't. Even then it only starts a check: the
 //! node is pinged on all paths, and any answer overrules the report.
 
-use core::net::IpAddr;
+use core::net::SocketAddr;
 
 use ringwright_totem::Instant;
 
@@ -12,14 +12,16 @@ use crate::link::Link;
 use crate::{Cause, Output};
 
 impl Knet {
-    pub(super) fn refused(&mut self, now: Instant, number: u8, to: IpAddr, quoted: &[u8]) {
+    pub(super) fn refused(&mut self, now: Instant, number: u8, to: SocketAddr, quoted: &[u8]) {
         if !self.outbox.slots.may_have_sealed(quoted) {
             return;
         }
         let seq = self.seq();
         for index in 0..self.hosts.len() {
             let host = &mut self.hosts[index];
-            let link = host.link(number).filter(|link| link.address.ip() == to);
+            let is_meant =
+                |link: &&mut Link| (link.address.ip(), link.address.port()) == (to.ip(), to.port());
+            let link = host.link(number).filter(is_meant);
             if !link.is_some_and(|link| link.refuse(now)) {
                 continue;
             }

@@ -74,7 +74,7 @@ fn inputs(mut data: &[u8]) {
             4 if link >= 0x80 => Input::Check(NodeId(which.into())),
             4 if link >= 0x40 => Input::Refused {
                 link: link % 2,
-                to,
+                to: (to, ringwright_knet::PORT + u16::from(link % 2)).into(),
                 quoted: content,
             },
             4 => Input::Unreachable { link: link % 2, to },

@@ -22,6 +22,15 @@ pub(super) fn describe(input: &Input) -> EntryBody {
                 .at(Detail::Groups)
                 .with("followed", *is_followed)
         }
+        Input::Quorate(is_quorate) => {
+            let has = if *is_quorate { "a" } else { "no" };
+            EntryBody::new(
+                "quorate",
+                format!("the voters say that there is {has} quorum"),
+            )
+            .at(Detail::Groups)
+            .with("quorate", *is_quorate)
+        }
         Input::JoinGroup { pid, group } => {
             of_process("join", format!("process {pid} joins"), *pid, group).at(Detail::Groups)
         }

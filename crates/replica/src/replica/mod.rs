@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use core::mem::{replace, take};
 use core::time::Duration;
 
-use crate::batch::{self, Batch};
+use crate::batch::{self, Batch, Fence};
 use crate::election::Ballot;
 use crate::following::{Following, Tail};
 use crate::lease::Leases;
@@ -74,6 +74,8 @@ struct Commands {
     /// The uncommitted ones, of which the last has the number `last`. `None` if withdrawn.
     pending: VecDeque<Option<Vec<u8>>>,
     last: u64,
+    /// The fences of those that have one, by number.
+    fences: BTreeMap<u64, Fence>,
     /// Number of the last one that was sent.
     sent: u64,
     /// The next batch: the number of its first command, and the payloads.
@@ -221,8 +223,19 @@ impl<S: State> Replica<S> {
     /// Issues a command. Returns its number, under which it is answered once it is committed. It is resent after each change of
     /// membership, but applied only once.
     pub fn command(&mut self, payload: Vec<u8>) -> u64 {
+        self.issue_command(Some(payload))
+    }
+
+    /// Like [`Replica::command`], but gets [`Output::Deposed`] if a higher token has passed this fence. Without a payload, it only shuts
+    /// out lower tokens, and gets no answer.
+    pub fn command_as(&mut self, fence: Fence, payload: Option<Vec<u8>>) -> u64 {
+        self.commands.fences.insert(self.commands.last + 1, fence);
+        self.issue_command(payload)
+    }
+
+    fn issue_command(&mut self, payload: Option<Vec<u8>>) -> u64 {
         self.commands.last += 1;
-        self.commands.pending.push_back(Some(payload));
+        self.commands.pending.push_back(payload);
         if matches!(self.phase, Phase::Following(_)) {
             self.send_command(self.commands.last);
         }
@@ -506,6 +519,11 @@ impl<S: State> Replica<S> {
             self.commands.awaited()..=sessions.last(me, incarnation).min(self.commands.last)
         {
             self.commands.pending.pop_front();
+            if self.commands.fences.remove(&number).is_some()
+                && sessions.is_refused(me, incarnation, number)
+            {
+                self.outputs.push_back(Output::Deposed(number));
+            }
             if let Some(reply) = sessions.answer(me, incarnation, number).cloned() {
                 self.outputs.push_back(Output::Answer { number, reply });
             }
@@ -531,6 +549,9 @@ impl<S: State> Replica<S> {
         let commands = &mut self.commands;
         if commands.payloads.is_empty() {
             commands.first = number;
+        }
+        if let Some(fence) = commands.fences.get(&number) {
+            batch::push_fence(&mut commands.payloads, fence);
         }
         let payload = &commands.pending[length(number - commands.awaited())];
         batch::push(&mut commands.payloads, payload.as_deref());

@@ -1,6 +1,7 @@
 //! Changes of the voters: one at a time, so that each majority before a change shares a voter with each one after it.
 
 use alloc::collections::BTreeSet;
+use core::time::Duration;
 
 use super::{Phase, Replica};
 use crate::State;
@@ -19,6 +20,40 @@ impl<S: State> Replica<S> {
     /// Cancels [`Replica::change_voter`]. The change may happen nevertheless.
     pub fn cancel_change(&mut self, node: u32) {
         self.requested_changes.remove(&node);
+    }
+
+    /// Changes the voters to these, one at a time, in place of all earlier requests; `None` cancels those. Call it again after
+    /// [`Output::Voters`].
+    pub fn follow_voters(&mut self, wanted: Option<&BTreeSet<u32>>) {
+        let changes = |wanted: &BTreeSet<u32>| {
+            let differing = wanted.symmetric_difference(&self.voters);
+            differing
+                .map(|node| (*node, wanted.contains(node)))
+                .collect()
+        };
+        self.requested_changes = wanted.map(changes).unwrap_or_default();
+        self.propose_voters();
+    }
+
+    /// Replaces the voters of [`Config::new`](crate::Config::new), which only matter until the first start.
+    pub fn set_first_voters(&mut self, now: Duration, voters: &BTreeSet<u32>) {
+        if self.config.voters == *voters {
+            return;
+        }
+        self.config.voters.clone_from(voters);
+        if self.log.voters().is_none()
+            && matches!(self.phase, Phase::Detached | Phase::Discovering(_))
+        {
+            self.voters.clone_from(voters);
+            if matches!(self.phase, Phase::Discovering(_)) {
+                self.discover(now, None);
+            }
+        }
+    }
+
+    /// Returns the latest voters, which may not be committed yet.
+    pub fn voters(&self) -> &BTreeSet<u32> {
+        &self.voters
     }
 
     /// Reports the last change once it is committed, and proposes the next.

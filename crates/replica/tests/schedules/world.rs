@@ -282,6 +282,7 @@ impl World {
             Output::Voters(voters) => _ = self.voters.insert(voters),
             Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
             Output::Differs { .. } => assert!(self.is_lossy, "{output:?}"),
+            Output::Deposed(_) => unreachable!("no command has a fence"),
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
                 host.commands.clear();

@@ -5,7 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ringwright_replica::Status;
+use ringwright_replica::{Fence, Status};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 use tracing::warn;
 
@@ -20,6 +20,7 @@ type Query<S> = Box<dyn FnOnce(Result<&S, ApplyError>) + Send>;
 pub(in crate::replica) enum Request<S> {
     Apply {
         command: Vec<u8>,
+        fence: Option<Fence>,
         reply: Reply<Vec<u8>>,
         /// The command keeps this share of the limit on pending commands until it is committed.
         room: OwnedSemaphorePermit,
@@ -61,6 +62,8 @@ pub(super) struct Callers<S> {
     /// Reads that wait for a majority, by number, and the last number.
     reads: BTreeMap<u64, (Duration, Query<S>)>,
     last_read: u64,
+    /// The last one that the replica has. Later ones wait for this node's fences.
+    started_read: u64,
     /// Queries that only wait for the state.
     queries: Vec<(Duration, Query<S>)>,
     changes: Vec<(Duration, u32, bool, Reply<()>)>,
@@ -75,6 +78,7 @@ impl<S> Callers<S> {
             abandoned: VecDeque::new(),
             reads: BTreeMap::new(),
             last_read: 0,
+            started_read: 0,
             queries: Vec::new(),
             changes: Vec::new(),
             force: None,
@@ -93,9 +97,17 @@ impl<S> Callers<S> {
     }
 
     pub(super) fn on_answer(&mut self, number: u64, reply: Option<Vec<u8>>) {
+        self.answer(number, reply.ok_or(ApplyError::Panicked));
+    }
+
+    pub(super) fn on_deposed(&mut self, number: u64) {
+        self.answer(number, Err(ApplyError::Deposed));
+    }
+
+    fn answer(&mut self, number: u64, reply: Result<Vec<u8>, ApplyError>) {
         self.give_up_before(number);
         if let Some(command) = self.commands.pop_front_if(|it| it.number == number) {
-            let _ = command.reply.send(reply.ok_or(ApplyError::Panicked));
+            let _ = command.reply.send(reply);
         }
     }
 
@@ -116,15 +128,26 @@ impl<S> Callers<S> {
 
 impl<S: Machine> Task<S> {
     pub(super) fn on_request(&mut self, now: Duration, request: Request<S>) {
+        if let Request::Apply { .. }
+        | Request::Query {
+            linearizable: true, ..
+        } = request
+        {
+            self.send_fences();
+        }
         let callers = &mut self.callers;
         let deadline = now.saturating_add(callers.timeout.min(Duration::from_hours(1 << 20)));
         match request {
             Request::Apply {
                 command,
+                fence,
                 reply,
                 room,
             } => {
-                let number = self.replica.command(command);
+                let number = match fence {
+                    Some(fence) => self.replica.command_as(fence, Some(command)),
+                    None => self.replica.command(command),
+                };
                 callers.commands.push_back(Command {
                     number,
                     deadline,
@@ -138,18 +161,10 @@ impl<S: Machine> Task<S> {
             } => {
                 callers.last_read += 1;
                 callers.reads.insert(callers.last_read, (deadline, query));
-                self.replica.read(now, callers.last_read);
             }
             Request::Query { query, .. } => callers.queries.push((deadline, query)),
             Request::ChangeVoter(node, votes, reply) => {
-                if !votes && self.replica.status().voters == [node].into() {
-                    let _ = reply.send(Err(ApplyError::Refused(format!(
-                        "node {node} is the last voter"
-                    ))));
-                    return;
-                }
-                callers.changes.push((deadline, node, votes, reply));
-                self.replica.change_voter(node, votes);
+                self.change_voter(deadline, node, votes, reply);
             }
             Request::Force(voters, reply) => self.force(deadline, voters, reply),
             Request::Backup(path, reply) => {
@@ -158,6 +173,40 @@ impl<S: Machine> Task<S> {
             }
             Request::Status(reply) => drop(reply.send(self.replica.status())),
         }
+    }
+
+    /// Passes on the reads that have waited for this node's fences. Returns true if there were any.
+    pub(super) fn start_reads(&mut self) -> bool {
+        let callers = &mut self.callers;
+        if callers.started_read == callers.last_read
+            || self.replica.first_pending() <= self.cluster.fenced
+        {
+            return false;
+        }
+        let (now, started) = (
+            self.clock.elapsed(),
+            std::mem::replace(&mut callers.started_read, callers.last_read),
+        );
+        for (number, _) in callers.reads.range(started + 1..) {
+            self.replica.read(now, *number);
+        }
+        true
+    }
+
+    fn change_voter(&mut self, deadline: Duration, node: u32, votes: bool, reply: Reply<()>) {
+        let refusal = if self
+            .cluster
+            .first_voters()
+            .is_some_and(|it| it.contains(&node) != votes)
+        {
+            "this replica has the cluster's voters: change them with `Node::add_peer` and `Node::remove_peer`".into()
+        } else if !votes && *self.replica.voters() == [node].into() {
+            format!("node {node} is the last voter")
+        } else {
+            self.callers.changes.push((deadline, node, votes, reply));
+            return self.replica.change_voter(node, votes);
+        };
+        let _ = reply.send(Err(ApplyError::Refused(refusal)));
     }
 
     fn force(
@@ -259,7 +308,9 @@ impl<S: Machine> Task<S> {
         }
         replica.retain_reads(|number| callers.reads.contains_key(&number));
         for (_, node, votes, reply) in callers.changes.extract_if(.., |it| it.0 <= now) {
-            replica.cancel_change(node);
+            if self.cluster.first_voters().is_none() {
+                replica.cancel_change(node);
+            }
             let mut waiting = waiting.clone();
             waiting.nodes.extend(votes.then_some(node));
             let _ = reply.send(Err(ApplyError::Unknown(waiting)));

@@ -1,6 +1,7 @@
 //! The task that connects a replica with its group, its disk and its callers.
 
 mod callers;
+mod cluster;
 mod jobs;
 
 use std::collections::BTreeSet;
@@ -15,14 +16,16 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
-use super::error::{Waiting, list};
+use super::error::Waiting;
 use super::open::{Claim, Opened};
 use super::parts::{Incoming, Outgoing};
 use super::state::{Machine, Typed};
+use super::ties::Pulse;
 use crate::clock::Clock;
 use crate::{GroupSession, Node, NodeEvent, Reader, Refused, host};
 use callers::Callers;
 pub(super) use callers::Request;
+use cluster::Cluster;
 use jobs::Jobs;
 
 /// Process id of replicas, which limits a node to one replica of each name.
@@ -39,6 +42,7 @@ type Flow = ControlFlow<String>;
 pub(super) struct Channels<S> {
     pub(super) requests: mpsc::UnboundedReceiver<Request<S>>,
     pub(super) changes: watch::Sender<u64>,
+    pub(super) pulse: watch::Sender<Pulse>,
     pub(super) end: Arc<OnceLock<String>>,
     pub(super) claim: Weak<Claim>,
 }
@@ -56,6 +60,7 @@ struct Task<S: Machine> {
     clock: Clock,
     jobs: Jobs<S>,
     callers: Callers<S>,
+    cluster: Cluster,
     /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
     is_damaged: bool,
     /// True if the replica served after the last outputs; a change is logged.
@@ -77,7 +82,8 @@ pub(super) async fn start<S: Machine>(
     // Subscribe before joining, to miss no event.
     let feed = node.feed();
     let session = node.join_as(PID, group.clone()).await?;
-    let voters = match voters {
+    let cluster = Cluster::new(&node.ties, voters.is_none(), channels.pulse);
+    let voters = match voters.or_else(|| cluster.first_voters()) {
         Some(voters) => voters,
         None => {
             node.query(|node| {
@@ -112,26 +118,27 @@ pub(super) async fn start<S: Machine>(
         clock: Clock::start(),
         jobs: Jobs::new(opened.file, whole, opened.snapshots),
         callers: Callers::new(timeout),
+        cluster,
         serves: false,
         obstacle: None,
         obstacle_at: None,
     };
     // Events arrive through the feed.
     task.session.detach();
-    tokio::spawn(host::in_process(async move {
-        let Channels {
-            mut requests,
-            changes,
-            end,
-            claim,
-        } = channels;
+    let (mut requests, changes, end, claim) = (
+        channels.requests,
+        channels.changes,
+        channels.end,
+        channels.claim,
+    );
+    host::spawn(async move {
         let Break(why) = task.run(&mut requests, &changes).await;
         if let Some(claim) = claim.upgrade() {
             claim.release();
         }
         // Callers learn of the end when the task and the channel are dropped.
         end.get_or_init(|| why);
-    }));
+    });
     Ok(())
 }
 
@@ -161,6 +168,7 @@ impl<S: Machine> Task<S> {
                 biased;
                 done = self.jobs.next() => self.on_done(done)?,
                 () = &mut timer, if is_set => is_due = true,
+                () = self.cluster.changed() => self.follow_cluster(),
                 request = requests.recv() => match request {
                     Some(request) => self.on_request(self.now(), request),
                     None => return Break("its handles were dropped".into()),
@@ -182,6 +190,7 @@ impl<S: Machine> Task<S> {
                 self.on_timeout(now);
             }
             self.handle_outputs()?;
+            self.publish_pulse();
             let applied = self.replica.applied();
             changes.send_if_modified(|known| std::mem::replace(known, applied) != applied);
         }
@@ -293,8 +302,13 @@ impl<S: Machine> Task<S> {
     }
 
     fn handle_outputs(&mut self) -> Flow {
-        while let Some(output) = self.replica.poll_output() {
-            self.handle(output)?;
+        loop {
+            while let Some(output) = self.replica.poll_output() {
+                self.handle(output)?;
+            }
+            if !self.start_reads() {
+                break;
+            }
         }
         let serves = self.replica.serves();
         if std::mem::replace(&mut self.serves, serves) != serves {
@@ -330,10 +344,11 @@ impl<S: Machine> Task<S> {
                 bytes,
             } => self.jobs.write_part(file, offset, bytes),
             Output::Answer { number, reply } => self.callers.on_answer(number, reply),
+            Output::Deposed(number) => self.callers.on_deposed(number),
             Output::Read(number) => self.on_read(number),
             Output::Voters(voters) => {
-                info!("{name} is stored by nodes {}", list(&voters));
                 self.on_voters(&voters);
+                self.on_committed_voters(voters);
             }
             Output::Failed(culprit, _) if self.replica.state_mut().is_unreadable => {
                 return self.stop(format!(
@@ -372,6 +387,7 @@ impl<S: Machine> Task<S> {
                 );
                 self.jobs.keep_files();
                 self.callers.on_diverged();
+                self.cluster.forget_fences();
             }
             Output::Stranger(why) => {
                 return self.stop(format!("{why}; to join them, delete its files"));

@@ -1,0 +1,194 @@
+//! Decides where the items of a group belong: spread by weight, with the fewest moves.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+
+/// The moves of one decision are at most this many times the number of items. The next decision goes on from there.
+const MOVES_FACTOR: usize = 4;
+
+/// An item, as far as it matters here.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Load<'a> {
+    /// At least 1.
+    pub(crate) weight: u64,
+    /// Items with the same number belong on different nodes.
+    pub(crate) apart: Option<u64>,
+    /// The nodes that can take it.
+    pub(crate) nodes: &'a BTreeSet<u32>,
+    /// Where it belongs, and where it is.
+    pub(crate) target: Option<u32>,
+    pub(crate) owner: Option<u32>,
+}
+
+/// What a node carries.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Bin {
+    capacity: u64,
+    weight: u64,
+    apart: BTreeSet<u64>,
+}
+
+impl Bin {
+    pub(crate) fn new(capacity: u64) -> Self {
+        Self {
+            capacity,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn has_room(&self, load: &Load<'_>) -> bool {
+        self.weight + load.weight <= self.capacity
+            && load.apart.is_none_or(|it| !self.apart.contains(&it))
+    }
+
+    pub(crate) fn add(&mut self, load: &Load<'_>) {
+        self.weight += load.weight;
+        self.apart.extend(load.apart);
+    }
+
+    fn remove(&mut self, load: &Load<'_>) {
+        self.weight -= load.weight;
+        load.apart.map(|it| self.apart.remove(&it));
+    }
+}
+
+/// Sets the targets. Items stay where they may, those without a place go to the lightest node, and then items move as long as that
+/// brings two nodes closer together. An item for which no node has room gets none.
+pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: BTreeMap<u32, Bin>) {
+    let fits =
+        |load: &Load<'_>, node: u32, bin: &Bin| load.nodes.contains(&node) && bin.has_room(load);
+    let mut homeless = Vec::new();
+    for (index, load) in loads.iter_mut().enumerate() {
+        match load
+            .target
+            .and_then(|node| bins.get_mut(&node).filter(|bin| fits(load, node, bin)))
+        {
+            Some(bin) => bin.add(load),
+            None => homeless.push(index),
+        }
+    }
+    // Those that are hardest to place go first.
+    homeless.sort_by_key(|index| Reverse((loads[*index].apart.is_some(), loads[*index].weight)));
+    for index in homeless {
+        let load = &mut loads[index];
+        let possible = bins
+            .iter_mut()
+            .filter(|(node, bin)| fits(load, **node, bin));
+        let chosen = possible.min_by_key(|(node, bin)| (load.owner != Some(**node), bin.weight));
+        load.target = chosen.map(|(node, bin)| {
+            bin.add(load);
+            *node
+        });
+    }
+    for _ in 0..loads.len() * MOVES_FACTOR {
+        let Some((index, to)) = best_move(loads, &bins) else {
+            return;
+        };
+        let load = &mut loads[index];
+        let from = load.target.replace(to).and_then(|from| bins.get_mut(&from));
+        from.expect("only placed items move").remove(load);
+        bins.get_mut(&to)
+            .expect("it was chosen from them")
+            .add(load);
+    }
+}
+
+/// Returns an item and the node to move it to: from the heaviest node that can give one away, to the lightest that can take it.
+fn best_move(loads: &[Load<'_>], bins: &BTreeMap<u32, Bin>) -> Option<(usize, u32)> {
+    let mut order: Vec<_> = bins.iter().map(|(node, bin)| (*node, bin)).collect();
+    order.sort_by_key(|(_, bin)| bin.weight);
+    order.iter().rev().find_map(|(from, heavy)| {
+        let mut lighter = order
+            .iter()
+            .take_while(|(_, it)| it.weight + 1 < heavy.weight);
+        lighter.find_map(|(to, light)| {
+            let gap = heavy.weight - light.weight;
+            let helps = |it: &Load<'_>| {
+                it.target == Some(*from)
+                    && it.weight < gap
+                    && light.has_room(it)
+                    && it.nodes.contains(to)
+            };
+            // An item that hasn't arrived yet moves for free.
+            let cost = |it: &Load<'_>| {
+                (
+                    it.owner != Some(*to),
+                    it.owner == Some(*from),
+                    gap.abs_diff(2 * it.weight),
+                )
+            };
+            let useful = loads.iter().enumerate().filter(|(_, it)| helps(it));
+            useful
+                .min_by_key(|(_, it)| cost(it))
+                .map(|(index, _)| (index, *to))
+        })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Balances over nodes with these capacities, from node 1 on. Returns their weights, and the number of items that have moved.
+    fn spread(loads: &mut [Load<'_>], capacities: &[u64]) -> (Vec<u64>, usize) {
+        balance(
+            loads,
+            (1..)
+                .zip(capacities.iter().map(|it| Bin::new(*it)))
+                .collect(),
+        );
+        let weight = |node| {
+            loads
+                .iter()
+                .filter(|it| it.target == Some(node))
+                .map(|it| it.weight)
+                .sum()
+        };
+        let weights = (1..).take(capacities.len()).map(weight).collect();
+        let moved = loads
+            .iter()
+            .filter(|it| it.owner.is_some() && it.owner != it.target)
+            .count();
+        for load in loads {
+            load.owner = load.target;
+        }
+        (weights, moved)
+    }
+
+    fn load(nodes: &BTreeSet<u32>, weight: u64, apart: Option<u64>) -> Load<'_> {
+        Load {
+            weight,
+            apart,
+            nodes,
+            target: None,
+            owner: None,
+        }
+    }
+
+    #[test]
+    fn only_the_share_of_a_node_that_comes_or_goes_moves() {
+        let nodes = (1..=4).collect();
+        let mut loads = [load(&nodes, 1, None); 48];
+        assert_eq!(spread(&mut loads, &[99; 3]), ([16; 3].into(), 0));
+        assert_eq!(spread(&mut loads, &[99; 4]), ([12; 4].into(), 12));
+        assert_eq!(spread(&mut loads, &[99; 4]), ([12; 4].into(), 0));
+        assert_eq!(spread(&mut loads, &[99; 3]), ([16; 3].into(), 12));
+    }
+
+    #[test]
+    fn weights_capacities_and_anti_affinity_hold() {
+        let nodes = (1..=3).collect();
+        let mut weighted = [6, 1, 1, 2, 2, 3, 3].map(|weight| load(&nodes, weight, None));
+        assert_eq!(spread(&mut weighted, &[99; 3]).0, [6; 3]);
+        let mut many = [load(&nodes, 1, None); 10];
+        assert_eq!(spread(&mut many, &[2, 99, 99]).0, [2, 4, 4]);
+        assert_eq!(spread(&mut many, &[2, 3]).0, [2, 3]);
+        let mut copies = [0, 0, 0, 1, 1].map(|set| load(&nodes, 1, Some(set)));
+        assert_eq!(
+            spread(&mut copies, &[99; 2]).0,
+            [2, 2],
+            "the third copy has no place"
+        );
+    }
+}

@@ -1,0 +1,401 @@
+//! One process: what its program wants, what it owns, and its part in the leases of the others.
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+use core::time::Duration;
+
+use crate::group::Offer;
+use crate::lease::{Datagram, Lease};
+use crate::promises::Promises;
+use crate::registry::{Command, Profile, Registry};
+
+/// Something that the caller must do, in order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Output {
+    /// Send this datagram to a node. It may be lost, repeated or late.
+    Send(u32, Datagram),
+    /// The program may use an item, until [`Member::valid_until`] or [`Output::Lost`]. Tokens come in ascending order.
+    Won {
+        /// The item's group.
+        group: String,
+        /// Its name there.
+        key: Vec<u8>,
+        /// The token.
+        token: u64,
+    },
+    /// The item with this token is to go elsewhere. Call [`Member::let_go`] once the program no longer uses it.
+    Recalled(u64),
+    /// The program must no longer use the item with this token.
+    Lost(u64, Loss),
+}
+
+/// Why a process has lost an item.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// Its program has let go, resigned or left.
+    LetGo,
+    /// Its program hasn't let go in time.
+    Taken,
+    /// Its lease has run out, or the others have given it up.
+    Lapsed,
+}
+
+impl fmt::Display for Loss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::LetGo => "it has let go",
+            Self::Taken => "it was asked to let go, and hasn't in time",
+            Self::Lapsed => "no majority of the voters has renewed its lease in time",
+        })
+    }
+}
+
+#[derive(Debug)]
+struct Wish {
+    version: u64,
+    offer: Offer,
+    grace: Duration,
+}
+
+/// An item that the program may use, and when that ends if it is recalled.
+#[derive(Debug)]
+struct Held {
+    group: String,
+    deadline: Option<Duration>,
+}
+
+/// A process of the cluster. Drain [`Member::poll_output`] after each call. Times are relative to any fixed moment.
+#[derive(Debug)]
+pub struct Member {
+    me: u32,
+    nonce: u64,
+    profile: Profile,
+    wishes: BTreeMap<String, Wish>,
+    versions: u64,
+    is_leaving: bool,
+    /// The registry as it was when this node last served, its voters, and this process's number in it.
+    registry: Option<Arc<Registry>>,
+    voters: BTreeSet<u32>,
+    process: Option<u64>,
+    /// The nodes that share the registry's commands; `None` while this node's copy may be behind.
+    members: Option<BTreeSet<u32>>,
+    /// The tokens that the registry gives this process, and true for those that are recalled.
+    owned: BTreeMap<u64, bool>,
+    /// Those that the program has, and the highest that it has ever had.
+    held: BTreeMap<u64, Held>,
+    issued: u64,
+    lease: Lease,
+    promises: Promises,
+    outputs: VecDeque<Output>,
+}
+
+impl Member {
+    /// Creates the process of node `me`. `nonce` is a random number.
+    pub fn new(now: Duration, me: u32, nonce: u64, profile: Profile) -> Self {
+        Self {
+            me,
+            nonce,
+            profile,
+            wishes: BTreeMap::new(),
+            versions: 0,
+            is_leaving: false,
+            registry: None,
+            voters: BTreeSet::new(),
+            process: None,
+            members: None,
+            owned: BTreeMap::new(),
+            held: BTreeMap::new(),
+            issued: 0,
+            lease: Lease::new(),
+            promises: Promises::new(me, now),
+            outputs: VecDeque::new(),
+        }
+    }
+
+    /// Returns the next output.
+    pub fn poll_output(&mut self) -> Option<Output> {
+        self.outputs.pop_front()
+    }
+
+    /// Returns what this process tells the others, to change it.
+    pub fn profile_mut(&mut self) -> &mut Profile {
+        &mut self.profile
+    }
+
+    /// Returns until when the program may use its items.
+    pub fn valid_until(&self) -> Duration {
+        self.lease.end()
+    }
+
+    /// Returns the length of the leases that this process asks for.
+    pub fn lease(&self) -> Duration {
+        self.lease.length
+    }
+
+    /// Sets the shortest lease, if that is more than [`LEASE_MIN`](crate::LEASE_MIN). Leases grow by themselves when answers are slow.
+    pub fn set_least_lease(&mut self, least: Duration) {
+        self.lease.set_least(least);
+    }
+
+    /// Returns the groups in which it has made an offer.
+    pub fn groups(&self) -> impl Iterator<Item = &str> {
+        self.wishes.keys().map(String::as_str)
+    }
+
+    /// Offers to own items of a group, in place of an earlier offer. After a recall, the program has `grace` to let go.
+    pub fn offer(&mut self, group: String, offer: Offer, grace: Duration) {
+        self.versions += 1;
+        let version = self.versions;
+        self.wishes.insert(
+            group,
+            Wish {
+                version,
+                offer,
+                grace,
+            },
+        );
+    }
+
+    /// Withdraws an offer, and lets go of the group's items.
+    pub fn resign(&mut self, group: &str) {
+        self.wishes.remove(group);
+        self.lose(Loss::LetGo, |_, held| held.group == group);
+    }
+
+    /// The program no longer uses the item with this token.
+    pub fn let_go(&mut self, token: u64) {
+        self.lose(Loss::LetGo, |held, _| held == token);
+    }
+
+    /// Lets go of everything for good.
+    pub fn leave(&mut self) {
+        self.is_leaving = true;
+        self.wishes.clear();
+        self.lose(Loss::LetGo, |_, _| true);
+    }
+
+    /// Returns true if nobody waits for this process, or nobody can be told.
+    pub fn has_left(&self) -> bool {
+        self.is_leaving && (self.process.is_none() || self.members.is_none())
+    }
+
+    /// This node's copy of the registry has all that was committed when these members last changed.
+    pub fn on_registry(&mut self, now: Duration, registry: Arc<Registry>, members: BTreeSet<u32>) {
+        let mut running = registry
+            .processes
+            .iter()
+            .filter(|(_, it)| it.lapsed.is_none());
+        let own = running.find(|(_, it)| (it.node, it.nonce) == (self.me, self.nonce));
+        let process = own.map(|(number, _)| *number);
+        if core::mem::replace(&mut self.process, process) != process {
+            self.lease.reset();
+            self.issued = 0;
+        } else if self
+            .registry
+            .as_ref()
+            .is_some_and(|it| it.epoch != registry.epoch)
+        {
+            self.lease.on_epoch();
+        }
+        let owners = registry.owned().map(|(.., owner)| owner);
+        let own = owners.filter(|it| Some(it.process) == process);
+        let owned: BTreeMap<_, _> = own.map(|it| (it.token, it.is_recalled)).collect();
+        self.lose(Loss::Lapsed, |token, _| !owned.contains_key(&token));
+        self.promises.on_registry(&registry);
+        (self.owned, self.voters) = (owned, registry.voters());
+        (self.registry, self.members) = (Some(registry), Some(members));
+        self.on_timeout(now);
+    }
+
+    /// This node's copy of the registry may fall behind, until the next [`Member::on_registry`]. Leases go on.
+    pub fn on_break(&mut self) {
+        self.members = None;
+    }
+
+    /// Handles a datagram of a node.
+    pub fn on_datagram(&mut self, now: Duration, from: u32, datagram: Datagram) {
+        self.expire(now);
+        self.receive(now, from, datagram);
+        self.issue(now);
+    }
+
+    fn receive(&mut self, now: Duration, from: u32, datagram: Datagram) {
+        let Some(registry) = &self.registry else {
+            return;
+        };
+        if datagram.is_promise {
+            if (Some(datagram.process), datagram.epoch) == (self.process, registry.epoch) {
+                self.lease
+                    .on_promise(now, from, datagram.span, &self.voters);
+            }
+        } else if self.members.as_ref().is_none_or(|it| it.contains(&from))
+            && let Some(promise) = self.promises.answer(now, from, datagram, registry)
+        {
+            self.send(now, from, promise);
+        }
+    }
+
+    fn send(&mut self, now: Duration, to: u32, datagram: Datagram) {
+        if to == self.me {
+            self.receive(now, to, datagram);
+        } else {
+            self.outputs.push_back(Output::Send(to, datagram));
+        }
+    }
+
+    /// Returns when to call [`Member::on_timeout`] and [`Member::commands`].
+    pub fn poll_timeout(&self, now: Duration) -> Option<Duration> {
+        let known = self.registry.as_ref().zip(self.members.as_ref());
+        let times = [
+            (!self.owned.is_empty()).then_some(self.lease.due),
+            (!self.held.is_empty()).then_some(self.lease.end()),
+            self.held.values().filter_map(|it| it.deadline).min(),
+            known.and_then(|(registry, members)| self.promises.next(now, registry, members)),
+        ];
+        times.into_iter().flatten().min()
+    }
+
+    /// The deadline of [`Member::poll_timeout`] has passed.
+    pub fn on_timeout(&mut self, now: Duration) {
+        self.expire(now);
+        for (token, held) in &mut self.held {
+            if self.owned[token] && held.deadline.is_none() {
+                let grace = self.wishes.get(&held.group).map(|it| it.grace);
+                held.deadline = Some(now.saturating_add(grace.unwrap_or_default()));
+                self.outputs.push_back(Output::Recalled(*token));
+            }
+        }
+        if let (Some(registry), Some(process)) = (&self.registry, self.process)
+            && !self.owned.is_empty()
+            && let Some(span) = self.lease.ask(now, registry.processes[&process].lease)
+        {
+            let epoch = registry.epoch;
+            for voter in self.voters.clone() {
+                self.send(
+                    now,
+                    voter,
+                    Datagram {
+                        is_promise: false,
+                        process,
+                        epoch,
+                        span,
+                    },
+                );
+            }
+        }
+        self.issue(now);
+    }
+
+    fn expire(&mut self, now: Duration) {
+        if !self.held.is_empty() && now >= self.lease.end() {
+            self.lose(Loss::Lapsed, |_, _| true);
+            self.lease.grow(now);
+        }
+        self.lose(Loss::Taken, |_, held| {
+            held.deadline.is_some_and(|at| at <= now)
+        });
+    }
+
+    fn lose(&mut self, why: Loss, is_lost: impl Fn(u64, &Held) -> bool) {
+        let lost = self
+            .held
+            .extract_if(.., |token, held| is_lost(*token, held));
+        self.outputs
+            .extend(lost.map(|(token, _)| Output::Lost(token, why)));
+    }
+
+    /// Gives the program the items that are new.
+    fn issue(&mut self, now: Duration) {
+        let is_news = self
+            .owned
+            .last_key_value()
+            .is_some_and(|(token, _)| *token > self.issued);
+        let Some(registry) = self
+            .registry
+            .as_ref()
+            .filter(|_| is_news && self.lease.is_steady(now))
+        else {
+            return;
+        };
+        let own = registry
+            .owned()
+            .filter(|(.., it)| Some(it.process) == self.process && it.token > self.issued);
+        let mut new: Vec<_> = own.collect();
+        new.sort_by_key(|(.., it)| it.token);
+        for (group, key, owner) in new {
+            self.issued = owner.token;
+            if !owner.is_recalled && self.wishes.contains_key(group) {
+                self.held.insert(
+                    owner.token,
+                    Held {
+                        group: group.into(),
+                        deadline: None,
+                    },
+                );
+                self.outputs.push_back(Output::Won {
+                    group: group.into(),
+                    key: key.into(),
+                    token: owner.token,
+                });
+            }
+        }
+    }
+
+    /// Returns what the registry lacks. Apply these commands in order, and call this again after the next [`Member::on_registry`].
+    /// `floor` is a number that rises with the time of day.
+    pub fn commands(&mut self, now: Duration, floor: u64) -> Vec<Command> {
+        let (Some(registry), Some(members)) = (&self.registry, &self.members) else {
+            return Vec::new();
+        };
+        let mut commands = self.promises.reports(now, registry, members);
+        if self.is_leaving {
+            commands.extend(self.process.map(Command::Leave));
+            return commands;
+        }
+        let (node, nonce, lease) = (self.me, self.nonce, self.lease.length);
+        let known = self.process.map(|number| &registry.processes[&number]);
+        if known.is_none_or(|it| it.lease != lease || it.profile != self.profile) {
+            commands.push(Command::Join {
+                node,
+                nonce,
+                floor,
+                lease,
+                profile: self.profile.clone(),
+            });
+        }
+        let Some(process) = self.process else {
+            return commands;
+        };
+        let offered =
+            |group: &str| Some(registry.groups.get(group)?.candidates.get(&node)?.version);
+        let withdrawn = registry
+            .groups
+            .keys()
+            .filter(|it| !self.wishes.contains_key(*it));
+        for group in self.wishes.keys().chain(withdrawn) {
+            let wish = self.wishes.get(group);
+            if offered(group) != wish.map(|it| it.version) {
+                let offer = wish.map(|it| (it.version, it.offer.clone()));
+                commands.push(Command::Offer {
+                    process,
+                    group: group.clone(),
+                    offer,
+                });
+            }
+        }
+        let is_over = |(token, is_recalled): &(&u64, &bool)| {
+            !self.held.contains_key(token) && (**is_recalled || **token <= self.issued)
+        };
+        let over: BTreeSet<u64> = self
+            .owned
+            .iter()
+            .filter(is_over)
+            .map(|(token, _)| *token)
+            .collect();
+        commands.extend((!over.is_empty()).then_some(Command::Release(over)));
+        commands
+    }
+}

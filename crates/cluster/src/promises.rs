@@ -1,0 +1,123 @@
+//! A voter's promises to the processes that own something, and its reports that they have ended.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::lease::Datagram;
+use crate::registry::{Command, Process, Registry};
+
+#[derive(Debug)]
+pub(crate) struct Promises {
+    me: u32,
+    /// When this process has started. The one before it may have promised anything until then.
+    started: Duration,
+    /// When the promise to each process ends, and those to which none is made any more.
+    ends: BTreeMap<u64, Duration>,
+    closed: BTreeSet<u64>,
+    /// The present epoch, and when the promises from before it end.
+    epoch: Option<(u64, Duration)>,
+}
+
+impl Promises {
+    pub(crate) fn new(me: u32, now: Duration) -> Self {
+        Self {
+            me,
+            started: now,
+            ends: BTreeMap::new(),
+            closed: BTreeSet::new(),
+            epoch: None,
+        }
+    }
+
+    fn end(&self, number: u64, process: &Process) -> Duration {
+        let promised = self.ends.get(&number).copied().unwrap_or_default();
+        promised.max(self.started + process.lease)
+    }
+
+    pub(crate) fn on_registry(&mut self, registry: &Registry) {
+        self.ends
+            .retain(|number, _| registry.processes.contains_key(number));
+        self.closed
+            .retain(|number| registry.processes.contains_key(number));
+        if self.epoch.is_none_or(|(epoch, _)| epoch != registry.epoch) {
+            let ends = registry
+                .processes
+                .iter()
+                .map(|(number, it)| self.end(*number, it));
+            self.epoch = Some((registry.epoch, ends.max().unwrap_or_default()));
+        }
+    }
+
+    /// Returns the promise that a request of a node gets.
+    pub(crate) fn answer(
+        &mut self,
+        now: Duration,
+        from: u32,
+        mut request: Datagram,
+        registry: &Registry,
+    ) -> Option<Datagram> {
+        let process = registry.processes.get(&request.process)?;
+        let is_given_up = process.lapsed.is_some() || self.closed.contains(&request.process);
+        if process.node != from || is_given_up || request.epoch < registry.epoch {
+            return None;
+        }
+        (request.is_promise, request.span.length) = (true, request.span.length.min(process.lease));
+        let end = self.ends.entry(request.process).or_default();
+        *end = (now + request.span.length).max(*end);
+        Some(request)
+    }
+
+    /// Returns what this node has to report, each with the time from which it may. Processes of other nodes than `members` are given up.
+    fn open<'a>(
+        &'a self,
+        registry: &'a Registry,
+        members: &'a BTreeSet<u32>,
+    ) -> impl Iterator<Item = (Duration, Command)> + 'a {
+        let by = self.me;
+        let lapsed = registry.processes.iter().filter_map(move |(&process, it)| {
+            let is_due = match &it.lapsed {
+                Some(reporters) => !reporters.contains(&by),
+                None => !members.contains(&it.node) || self.closed.contains(&process),
+            };
+            is_due.then(|| (self.end(process, it), Command::Lapsed { process, by }))
+        });
+        let seen = self
+            .epoch
+            .filter(|_| !registry.is_settled() && !registry.seen.contains(&by));
+        let reports = lapsed.chain(seen.map(|(epoch, at)| (at, Command::Seen { epoch, by })));
+        // What a node without a vote knows isn't enough to give anybody up.
+        let is_voter = registry.voters().contains(&by);
+        reports.filter(move |_| is_voter)
+    }
+
+    /// Returns when the next report becomes possible.
+    pub(crate) fn next(
+        &self,
+        now: Duration,
+        registry: &Registry,
+        members: &BTreeSet<u32>,
+    ) -> Option<Duration> {
+        self.open(registry, members)
+            .map(|(at, _)| at)
+            .filter(|at| *at > now)
+            .min()
+    }
+
+    /// Returns the reports that are possible now.
+    pub(crate) fn reports(
+        &mut self,
+        now: Duration,
+        registry: &Registry,
+        members: &BTreeSet<u32>,
+    ) -> Vec<Command> {
+        let due = self.open(registry, members).filter(|(at, _)| *at <= now);
+        let reports: Vec<_> = due.map(|(_, report)| report).collect();
+        for report in &reports {
+            if let Command::Lapsed { process, .. } = report {
+                self.closed.insert(*process);
+            }
+        }
+        reports
+    }
+}

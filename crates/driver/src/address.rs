@@ -1,0 +1,133 @@
+//! Where a peer is: a host and a port.
+
+use std::fmt;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+
+use ringwright_knet::PORT;
+
+use crate::host;
+
+/// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or `[fd00::1]:7400`. Without one, the port is 5405.
+///
+/// It is made from a string, a [`SocketAddr`] or an [`IpAddr`]. The call that takes it reports a mistake in the string.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Address(String);
+
+macro_rules! from {
+    ($($source:ty),*) => {$(
+        impl From<$source> for Address {
+            fn from(source: $source) -> Self {
+                Self(source.to_string())
+            }
+        }
+    )*};
+}
+
+from!(
+    &str, &String, String, SocketAddr, IpAddr, Ipv4Addr, Ipv6Addr
+);
+
+/// An [`Address`] without mistakes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    Fixed(SocketAddr),
+    Named(String, u16),
+}
+
+impl Address {
+    /// Returns the place, or what is wrong.
+    pub(crate) fn parse(&self) -> Result<Place, String> {
+        let text = self.0.trim();
+        let fixed = text
+            .parse()
+            .or_else(|_| text.parse::<IpAddr>().map(|ip| SocketAddr::new(ip, PORT)));
+        let (name, port) = text
+            .split_once(':')
+            .map_or((text, Ok(PORT)), |(name, port)| (name, port.parse()));
+        let is_name = (1..=253).contains(&name.len())
+            && name
+                .bytes()
+                .all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
+            && !name.bytes().all(|it| it.is_ascii_digit() || it == b'.');
+        match (fixed, port) {
+            (Ok(fixed), _) if fixed.port() != 0 => Ok(Place::Fixed(fixed)),
+            (Err(_), Ok(port)) if is_name && port != 0 => {
+                Ok(Place::Named(name.to_ascii_lowercase(), port))
+            }
+            _ => Err(format!(
+                "`{text}` is no address: write HOST:PORT, with a port above 0"
+            )),
+        }
+    }
+
+    /// Like [`Address::parse`], for an address at which other nodes reach node `id`.
+    pub(crate) fn of_peer(&self, id: u32) -> Result<Place, String> {
+        if id == 0 || id > u16::MAX.into() {
+            return Err(format!("node id {id}: ids are 1 to 65535"));
+        }
+        match self.parse().map_err(|why| format!("node {id}: {why}"))? {
+            Place::Fixed(it) if it.ip().is_unspecified() || it.ip().is_multicast() => Err(format!(
+                "node {id}: nobody is reached at {it}; to listen on all addresses, use `listen`"
+            )),
+            place => Ok(place),
+        }
+    }
+}
+
+impl Place {
+    /// Returns its socket addresses; none if its name doesn't resolve now.
+    pub(crate) async fn resolve(&self) -> Vec<SocketAddr> {
+        match (self, host::simulated()) {
+            (Self::Fixed(address), _) => vec![*address],
+            (Self::Named(name, port), Some(host)) => host
+                .resolve(name)
+                .map(|ip| (ip, *port).into())
+                .into_iter()
+                .collect(),
+            (Self::Named(name, port), None) => {
+                let found = tokio::net::lookup_host((&**name, *port)).await;
+                found.map(Iterator::collect).unwrap_or_default()
+            }
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fixed(address) => address.fmt(f),
+            Self::Named(name, port) => write!(f, "{name}:{port}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_read_in_all_usual_forms() {
+        let read = |text: &str| Address::from(text).of_peer(1).map(|it| it.to_string()).ok();
+        for (text, place) in [
+            ("App-0.app:7400", "app-0.app:7400"),
+            ("app", "app:5405"),
+            ("10.0.0.1", "10.0.0.1:5405"),
+            ("fd00::1", "[fd00::1]:5405"),
+            ("[fd00::1]:7", "[fd00::1]:7"),
+        ] {
+            assert_eq!(read(text).as_deref(), Some(place));
+        }
+        for text in [
+            "",
+            "app:",
+            "app:0",
+            "app:70000",
+            "10.0.0.256:1",
+            "http://app:1",
+            "0.0.0.0:7400",
+            "a b",
+        ] {
+            assert_eq!(read(text), None, "{text}");
+        }
+    }
+}

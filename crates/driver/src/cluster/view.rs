@@ -1,0 +1,73 @@
+//! What a node knows of its cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ringwright_cluster::Registry;
+
+/// The nodes of a cluster, as one of them sees them; see [`Node::watch_members`](crate::Node::watch_members).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Members {
+    /// True if a majority of the voters is present, and agrees. While the members change, it keeps its value.
+    pub is_quorate: bool,
+    /// The nodes that are in touch with this one, this one included, each with its [data](crate::Builder::data). A node's data is empty
+    /// until a majority has stored it.
+    pub present: BTreeMap<u32, Vec<u8>>,
+    /// The agreed peers with their addresses, and those of them that vote. Both are empty until the node was first quorate.
+    pub peers: BTreeMap<u32, String>,
+    /// See [`Members::peers`].
+    pub voters: BTreeSet<u32>,
+    /// The present nodes whose newest key isn't this node's. A [change](crate::Node::change_key) waits for them.
+    pub other_keys: BTreeSet<u32>,
+}
+
+impl Members {
+    pub(super) fn new(
+        is_quorate: bool,
+        present: &BTreeSet<u32>,
+        registry: &Registry,
+        key: u32,
+    ) -> Self {
+        let profiles: BTreeMap<_, _> = registry
+            .running()
+            .map(|(_, node, profile)| (node, profile))
+            .collect();
+        let data = |node: &u32| {
+            (
+                *node,
+                profiles
+                    .get(node)
+                    .map(|it| it.data.clone())
+                    .unwrap_or_default(),
+            )
+        };
+        let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
+        Self {
+            is_quorate,
+            present: present.iter().map(data).collect(),
+            peers: registry
+                .peers()
+                .iter()
+                .map(|(node, it)| (*node, it.address.clone()))
+                .collect(),
+            voters: registry.voters(),
+            other_keys: present.iter().filter(has_other_key).copied().collect(),
+        }
+    }
+
+    /// Sets the gauges of the `metrics` facade.
+    pub(super) fn record(&self, me: u32) {
+        let count = |len: usize| u32::try_from(len).unwrap_or(u32::MAX);
+        for (name, value) in [
+            ("ringwright_quorate", self.is_quorate.into()),
+            ("ringwright_members", count(self.present.len())),
+            ("ringwright_voters", count(self.voters.len())),
+            (
+                "ringwright_members_with_another_key",
+                count(self.other_keys.len()),
+            ),
+        ] {
+            metrics::gauge!(name, "node" => me.to_string()).set(value);
+        }
+    }
+}

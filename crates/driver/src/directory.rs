@@ -1,0 +1,447 @@
+//! Keeps the links and the ring of a built node in line with its cluster: where each node is, and which key is in use.
+//!
+//! The ring takes every node that has the key, so that one which was away while the cluster has changed can catch up. Only the cluster's
+//! agreed list says who votes. A silent node is looked for at the addresses of its names, and where it has last called from. A node that
+//! answers but isn't in the ring is told where the others are, as no ring takes it before it reaches all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ringwright_cluster::Registry;
+use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
+use ringwright_node::ring::timing::{Timing, TimingKeys};
+use ringwright_node::{Config, NodeId};
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+use tracing::{info, warn};
+
+use crate::address::{Address, Place};
+use crate::knet::{Bound, Knet};
+use crate::request::Topic;
+use crate::secret::{Secret, public_credentials};
+use crate::{Node, files, host};
+
+/// Time between two looks at the silent nodes. An address gets twice as long to answer.
+const PERIOD: Duration = Duration::from_secs(1);
+/// A node that is on no list is forgotten after this silence.
+const GUEST_SILENCE: Duration = Duration::from_mins(1);
+/// Calls that wait here. A caller repeats its call.
+const CALLS_MAX: usize = 64;
+/// The file with the agreed peers' addresses, which a node needs before it can ask the others.
+const FILE: &str = "peers";
+
+/// The credentials in use, and those that the cluster is about to change to.
+#[derive(Debug)]
+pub(crate) struct Keys {
+    name: String,
+    present: Credentials,
+    next: Option<Credentials>,
+}
+
+impl Keys {
+    pub(crate) fn new(name: &str, key: &Secret, previous: Option<&Secret>) -> Result<Self, String> {
+        let (present, next) = (
+            previous.unwrap_or(key).credentials(name)?,
+            key.credentials(name)?,
+        );
+        let next = Some(next).filter(|next| *next != present);
+        Ok(Self {
+            name: name.into(),
+            present,
+            next,
+        })
+    }
+
+    pub(crate) fn clear(name: &str) -> Self {
+        Self {
+            name: name.into(),
+            present: public_credentials(name),
+            next: None,
+        }
+    }
+
+    /// Returns the fingerprint of the newest credentials.
+    pub(crate) fn fingerprint(&self) -> u32 {
+        self.next.as_ref().unwrap_or(&self.present).fingerprint()
+    }
+
+    fn prepare(&mut self, key: &Secret) -> Result<u32, String> {
+        let next = key.credentials(&self.name)?;
+        if self.next.as_ref().is_some_and(|it| *it != next) {
+            return Err(
+                "the last change of the key isn't complete: give that key to all members first"
+                    .into(),
+            );
+        }
+        self.next = Some(next).filter(|next| *next != self.present);
+        Ok(self.fingerprint())
+    }
+}
+
+/// A request to accept a key, and the reply with its fingerprint.
+pub(crate) type KeyChange = (Secret, oneshot::Sender<Result<u32, String>>);
+
+/// The agreed state, and the members while that state is current.
+pub(crate) type Agreed = Option<(std::sync::Arc<Registry>, BTreeSet<u32>)>;
+
+/// Where another node is.
+#[derive(Debug)]
+struct Entry {
+    /// By this node's settings, and by the cluster's list.
+    given: Option<Place>,
+    agreed: Option<Place>,
+    /// The address in use, and until when it stays even if it is silent.
+    address: Option<SocketAddr>,
+    stays_until: Option<Instant>,
+    /// When it has last answered or called.
+    heard: Instant,
+    pongs: u64,
+    is_resolving: bool,
+    /// True once it was logged that its name doesn't resolve.
+    is_unknown: bool,
+}
+
+impl Entry {
+    fn new(given: Option<Place>) -> Self {
+        Self {
+            given,
+            agreed: None,
+            address: None,
+            stays_until: None,
+            heard: Instant::now(),
+            pongs: 0,
+            is_resolving: false,
+            is_unknown: false,
+        }
+    }
+
+    fn places(&self) -> Vec<Place> {
+        let agreed = self
+            .agreed
+            .iter()
+            .filter(|it| self.given.as_ref() != Some(it));
+        self.given.iter().chain(agreed).cloned().collect()
+    }
+
+    fn may_move(&self) -> bool {
+        self.stays_until.is_none_or(|at| at <= Instant::now())
+    }
+
+    fn keep(&mut self) {
+        self.stays_until = Some(Instant::now() + PERIOD * 2);
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Directory {
+    me: u32,
+    entries: BTreeMap<u32, Entry>,
+    keys: Keys,
+    timing: TimingKeys,
+    path: Option<PathBuf>,
+    /// What the file has.
+    stored: String,
+    /// The transport and its address, once it is bound.
+    bound: Option<(Knet, SocketAddr)>,
+    callers: mpsc::Sender<(u32, SocketAddr)>,
+    calls: mpsc::Receiver<(u32, SocketAddr)>,
+    lookups: JoinSet<(u32, Vec<SocketAddr>)>,
+    /// True if the node doesn't have the latest of all this.
+    is_changed: bool,
+}
+
+impl Directory {
+    pub(crate) async fn new(
+        me: u32,
+        places: BTreeMap<u32, Place>,
+        keys: Keys,
+        timing: TimingKeys,
+        path: Option<PathBuf>,
+    ) -> Self {
+        let others = places.into_iter().filter(|(id, _)| *id != me);
+        let (callers, calls) = mpsc::channel(CALLS_MAX);
+        let mut this = Self {
+            me,
+            entries: others
+                .map(|(id, place)| (id, Entry::new(Some(place))))
+                .collect(),
+            keys,
+            timing,
+            path,
+            stored: String::new(),
+            bound: None,
+            callers,
+            calls,
+            lookups: JoinSet::new(),
+            is_changed: false,
+        };
+        if let Some(file) = this.path.as_ref().map(|it| it.join(FILE)) {
+            // It only has hints, so it may be damaged or missing.
+            let bytes = host::on_disk(move || files::read(&file))
+                .await
+                .flatten()
+                .ok()
+                .flatten();
+            let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
+            let lines = text.lines().filter_map(|line| line.split_once(' '));
+            this.set_agreed(lines.filter_map(|(id, address)| Some((id.parse().ok()?, address))));
+            this.stored = text;
+        }
+        this
+    }
+
+    fn entry(&mut self, id: u32) -> Option<&mut Entry> {
+        let has_room = self.entries.len() + 1 < NODES_MAX;
+        if id != self.me && has_room && !self.entries.contains_key(&id) {
+            self.entries.insert(id, Entry::new(None));
+            self.is_changed = true;
+        }
+        self.entries.get_mut(&id)
+    }
+
+    fn set_agreed<'a>(&mut self, peers: impl Iterator<Item = (u32, &'a str)>) {
+        self.entries.values_mut().for_each(|it| it.agreed = None);
+        for (id, address) in peers {
+            if let Ok(place) = Address::from(address).of_peer(id)
+                && let Some(entry) = self.entry(id)
+            {
+                entry.agreed = Some(place);
+            }
+        }
+    }
+
+    fn timing(&self) -> Timing {
+        Timing::resolve(&self.timing, self.entries.len() + 1)
+            .expect("the builder has checked the settings")
+    }
+
+    pub(crate) fn config(&self) -> Config {
+        let ids: BTreeSet<u32> = self.entries.keys().copied().chain([self.me]).collect();
+        Config::new(self.me, ids)
+            .with_timing(self.timing())
+            .with_told_quorum()
+    }
+
+    fn transport(&self, listen: SocketAddr) -> Knet {
+        let links = knet::Config::new(NodeId(self.me), self.timing().token()).with_callers(true);
+        let paths = self
+            .entries
+            .iter()
+            .filter_map(|(id, it)| Some((NodeId(*id), it.address?)));
+        let links = paths.fold(links, |links, (id, address)| {
+            links.with_path(id, 0, address)
+        });
+        let knet = Knet::new(links, [(0, listen)].into(), Some(self.keys.present.clone()));
+        let knet = knet.expect("ids and their number are checked");
+        knet.with_next_key(self.keys.next.clone())
+            .with_callers(self.callers.clone())
+    }
+
+    /// Opens the node's socket.
+    pub(crate) fn bind(&mut self, listen: SocketAddr) -> io::Result<Bound> {
+        for entry in self.entries.values_mut() {
+            entry.address = entry.places().into_iter().find_map(|place| match place {
+                Place::Fixed(address) if address.is_ipv6() == listen.is_ipv6() => Some(address),
+                _ => None,
+            });
+        }
+        let knet = self.transport(listen);
+        let bound = Bound::new(knet.clone())?;
+        (self.bound, self.is_changed) = (Some((knet, listen)), false);
+        Ok(bound)
+    }
+
+    /// Runs until the node or its cluster ends.
+    pub(crate) async fn run(
+        mut self,
+        node: Node,
+        mut agreed: watch::Receiver<Agreed>,
+        mut key_changes: mpsc::Receiver<KeyChange>,
+    ) {
+        let (mut due, mut introductions) = (
+            Instant::now(),
+            node.listen(Topic::Addresses, CALLS_MAX).await,
+        );
+        loop {
+            let mut accepted = None;
+            tokio::select! {
+                biased;
+                _ = node.ended() => return,
+                change = key_changes.recv() => match change {
+                    Some((key, reply)) => (accepted, self.is_changed) = (Some((reply, self.keys.prepare(&key))), true),
+                    None => return,
+                },
+                Ok(()) = agreed.changed() => {}
+                () = sleep_until(due) => {
+                    due = Instant::now() + PERIOD;
+                    self.look_around(&node).await;
+                }
+                Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
+                Some((id, from)) = self.calls.recv() => self.on_call(id, from),
+                Some(bytes) = introductions.recv() => {
+                    let places: Vec<(u16, SocketAddr)> = postcard::from_bytes(&bytes).unwrap_or_default();
+                    for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
+                        self.on_call(id.into(), address);
+                    }
+                }
+            }
+            let latest = agreed.borrow_and_update().clone();
+            if let Some((registry, members)) = latest {
+                self.on_agreed(&registry, &members);
+            }
+            if let Some((knet, listen)) = &self.bound
+                && std::mem::take(&mut self.is_changed)
+            {
+                knet.update(self.transport(*listen));
+                if let Err(error) = node.set_config(self.config()).await {
+                    warn!("the list of peers can't be applied: {error}");
+                }
+            }
+            if let Some((reply, result)) = accepted {
+                // The caller may be gone.
+                let _ = reply.send(result);
+            }
+        }
+    }
+
+    fn on_agreed(&mut self, registry: &Registry, members: &BTreeSet<u32>) {
+        let peers = || registry.peers().iter().map(|(id, it)| (*id, &*it.address));
+        let text = peers().fold(String::new(), |mut text, (id, address)| {
+            let _ = writeln!(text, "{id} {address}");
+            text
+        });
+        if text != self.stored {
+            self.set_agreed(peers());
+            self.stored.clone_from(&text);
+            let unplaced = self.entries.iter().filter(|(_, it)| it.address.is_none());
+            for id in unplaced.map(|(id, _)| *id).collect::<Vec<_>>() {
+                self.resolve(id);
+            }
+            self.store(text);
+        }
+        let key = self.keys.fingerprint();
+        let ready: BTreeSet<u32> = registry
+            .running()
+            .filter(|(.., it)| it.key == key)
+            .map(|(_, id, _)| id)
+            .collect();
+        if let Some(next) = self.keys.next.take_if(|_| members.is_subset(&ready)) {
+            info!("all members have the new key, and change to it");
+            (self.keys.present, self.is_changed) = (next, true);
+        }
+    }
+
+    fn store(&self, text: String) {
+        if let Some(directory) = self.path.clone() {
+            let write = move || {
+                files::replace(&directory, &directory.join(FILE), text.as_bytes()).map(drop)
+            };
+            host::spawn(async {
+                if let Err(error) = host::on_disk(write).await.flatten() {
+                    warn!("the peers' addresses can't be stored: {error}");
+                }
+            });
+        }
+    }
+
+    /// Looks for the silent nodes at their next address.
+    async fn look_around(&mut self, node: &Node) {
+        let links = node.links().await.unwrap_or_default();
+        introduce(node, &links).await;
+        for link in links {
+            let pongs = link.stats.received.pong.packets;
+            if let Some(entry) = self.entries.get_mut(&link.node.0)
+                && (std::mem::replace(&mut entry.pongs, pongs) < pongs || link.is_up)
+            {
+                entry.heard = Instant::now();
+                entry.keep();
+            }
+        }
+        let count = self.entries.len();
+        self.entries
+            .retain(|_, it| !it.places().is_empty() || it.heard.elapsed() < GUEST_SILENCE);
+        self.is_changed |= self.entries.len() < count;
+        let silent = self.entries.iter().filter(|(_, it)| it.may_move());
+        for id in silent.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.resolve(id);
+        }
+    }
+
+    fn resolve(&mut self, id: u32) {
+        let Some(entry) = self.entries.get_mut(&id).filter(|it| !it.is_resolving) else {
+            return;
+        };
+        entry.is_resolving = true;
+        let places = entry.places();
+        self.lookups.spawn(async move {
+            let mut found = Vec::new();
+            for place in places {
+                found.extend(place.resolve().await);
+            }
+            (id, found)
+        });
+    }
+
+    fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
+        let (Some(entry), Some((_, listen))) = (self.entries.get_mut(&id), &self.bound) else {
+            return;
+        };
+        entry.is_resolving = false;
+        found.retain(|it| it.is_ipv6() == listen.is_ipv6());
+        found.sort_unstable();
+        let was_unknown = std::mem::replace(&mut entry.is_unknown, found.is_empty());
+        if let Some(place) = entry
+            .places()
+            .first()
+            .filter(|_| entry.is_unknown && !was_unknown)
+        {
+            let version = if listen.is_ipv6() { 6 } else { 4 };
+            warn!("node {id}: {place} has no IPv{version} address now; trying again");
+        }
+        let next = found
+            .iter()
+            .find(|it| Some(**it) > entry.address)
+            .or(found.first());
+        if let Some(next) = next.filter(|it| entry.may_move() && Some(**it) != entry.address) {
+            if entry.address.is_none_or(|it| !found.contains(&it)) {
+                info!("node {id} is looked for at {next}");
+            }
+            (entry.address, self.is_changed) = (Some(*next), true);
+            entry.keep();
+        }
+    }
+
+    /// A call may be a replay, so it only moves a node that doesn't answer, and for a while.
+    fn on_call(&mut self, id: u32, from: SocketAddr) {
+        let Some(entry) = self.entry(id) else {
+            return;
+        };
+        let is_unheard = entry.pongs == 0 && entry.heard.elapsed() > PERIOD;
+        if entry.address == Some(from) {
+            entry.keep();
+        } else if entry.may_move() || is_unheard {
+            info!("node {id} was heard at {from}");
+            (entry.address, entry.heard) = (Some(from), Instant::now());
+            entry.keep();
+            self.is_changed = true;
+        }
+    }
+}
+
+/// Tells the nodes that answer, but aren't in the ring, where the others answer.
+async fn introduce(node: &Node, links: &[LinkStatus]) {
+    let (members, up) = (node.members().await.unwrap_or_default(), || {
+        links.iter().filter(|it| it.is_up)
+    });
+    let places = up().filter_map(|it| Some((u16::try_from(it.node.0).ok()?, it.address)));
+    let bytes = postcard::to_extend(&places.collect::<Vec<_>>(), Topic::Addresses.header());
+    let bytes = Bytes::from(bytes.expect("serialization to a vector never fails"));
+    let outside = up().filter(|it| !members.contains(&it.node));
+    node.send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
+}

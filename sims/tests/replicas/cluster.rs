@@ -1,0 +1,228 @@
+//! Stories of a cluster's peers, keys, leaders and shards.
+
+use std::time::Duration;
+
+use ringwright::replica::ApplyError;
+use ringwright::{
+    Assignment, BuildError, ClusterError, Leadership, Members, Node, Refused, sans_io,
+};
+
+use super::{Lab, List, builder, name};
+
+impl Lab {
+    fn lead(&mut self, id: u32) -> Leadership {
+        self.on(id, async |node| node.lead("indexer").await.unwrap())
+    }
+
+    fn members(&mut self, id: u32) -> Members {
+        self.on(id, async |node| {
+            node.watch_members().await.unwrap().borrow().clone()
+        })
+    }
+
+    fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
+        let end = self.sim.elapsed() + Duration::from_secs(20);
+        while !holds(self) {
+            assert!(self.sim.elapsed() < end, "it doesn't come about");
+            self.pass(Duration::from_millis(20));
+        }
+    }
+
+    fn until_quorate(&mut self, id: u32, present: usize) {
+        self.until(|lab| {
+            Some(lab.members(id)).is_some_and(|it| it.is_quorate && it.present.len() == present)
+        });
+    }
+
+    fn leads(&mut self, id: u32, candidacy: &Leadership) -> bool {
+        let candidacy = candidacy.clone();
+        self.on(id, async move |_| candidacy.is_leader())
+    }
+
+    fn shards(&mut self, id: u32, mine: &Assignment<u8>) -> Vec<u8> {
+        let mine = mine.clone();
+        self.on(id, async move |_| {
+            mine.owned().into_iter().map(|it| it.0).collect()
+        })
+    }
+}
+
+#[test]
+fn what_cannot_work_is_refused() {
+    let mut lab = Lab::new(1, 1);
+    let other = || Node::builder(1).peers([(1, "n1:7400")]);
+    for (builder, error) in [
+        (other(), "has no key"),
+        (other().key("short"), "at least 16"),
+        (other().key([7; 32]).clear_text(), "is set too"),
+        (
+            other().clear_text().peers([(2, "n1")]),
+            "isn't among the peers",
+        ),
+        (
+            other().clear_text().peers([(1, "n1"), (2, "N1:5405")]),
+            "are both at",
+        ),
+        (other().clear_text().peers([(1, "n1")]), "can't listen"),
+        (other().clear_text().store("/data"), "is locked"),
+    ] {
+        let refused: BuildError = lab.on(1, async |_| builder.start().await.unwrap_err());
+        assert!(refused.to_string().contains(error), "{refused}");
+    }
+    lab.on(1, async |node| {
+        let reconfigured = node.reconfigure(sans_io::Config::new(1, 1..=5)).await;
+        assert!(matches!(reconfigured, Err(Refused::Built)));
+        assert!(matches!(
+            node.add_peer(2, "n1").await,
+            Err(ClusterError::Refused(_))
+        ));
+        assert!(matches!(
+            node.remove_peer(1).await,
+            Err(ClusterError::Refused(_))
+        ));
+        assert!(node.assign("shards", [1, 1]).await.is_err());
+    });
+}
+
+#[test]
+fn nodes_with_another_key_or_name_stay_outside() {
+    let mut lab = Lab::with(
+        [
+            builder(1, 4),
+            builder(2, 4),
+            builder(3, 4).key([8; 32]),
+            builder(4, 4).cluster_name("test"),
+        ],
+        1,
+    );
+    lab.pass(Duration::from_secs(3));
+    assert_eq!([1, 3, 4].map(|id| lab.members(id).present.len()), [2, 1, 1]);
+}
+
+#[test]
+fn a_cluster_grows_by_agreement_and_not_by_restarts() {
+    let mut lab = Lab::with(
+        [1, 2, 3, 4, 5].map(|me| builder(me, if me > 3 { 5 } else { 3 }).data(name(me))),
+        1,
+    );
+    let lists = lab.lists::<5>();
+    let assign =
+        |lab: &mut Lab, id| lab.on(id, async |node| node.assign("shards", 0..48).await.unwrap());
+    let shards = [1, 2, 3, 4, 5].map(|id| assign(&mut lab, id));
+    let owned = |lab: &mut Lab| [1, 2, 3, 4, 5].map(|id| lab.shards(id, &shards[id as usize - 1]));
+    lab.until(|lab| owned(lab).map(|it| it.len()) == [16, 16, 16, 0, 0]);
+    lab.until(|lab| lab.members(5).present.get(&1).is_some_and(|it| it == b"n1"));
+    assert_eq!(lab.members(5).voters, [1, 2, 3].into());
+
+    let before = owned(&mut lab);
+    lab.on(1, async |node| node.add_peer(4, "n4").await.unwrap());
+    lab.until(|lab| owned(lab).map(|it| it.len()) == [12, 12, 12, 12, 0]);
+    let after = owned(&mut lab);
+    assert!((0..3).all(|it| after[it].iter().all(|shard| before[it].contains(shard))));
+    lab.on(2, async |node| node.add_peer(5, "n5").await.unwrap());
+    lab.sim.crash("n1");
+    lab.sim.crash("n2");
+    assert_eq!(lab.add(&lists[3], "a"), Ok(1));
+
+    // Nodes 1 and 2 have their old list, in which they are a majority.
+    for id in 3..=5 {
+        lab.sim.crash(name(id));
+    }
+    let candidacies = [1, 2].map(|id| {
+        lab.reboot(id);
+        lab.lead(id)
+    });
+    lab.pass(Duration::from_secs(3));
+    assert!(!lab.leads(1, &candidacies[0]) && !lab.leads(2, &candidacies[1]));
+    assert!(!lab.on(1, async |node| {
+        node.query(sans_io::Node::is_quorate).await.unwrap()
+    }));
+    lab.on(1, async |node| node.force_peers([1, 2]).await.unwrap());
+    lab.until(|lab| lab.leads(1, &candidacies[0]) || lab.leads(2, &candidacies[1]));
+}
+
+#[test]
+fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
+    let mut lab = Lab::with([1, 2, 3, 4].map(|me| builder(me, me.max(3))), 1);
+    let lists = lab.lists::<4>();
+    lab.until_quorate(1, 4);
+    lab.add(&lists[0], "a").unwrap();
+    lab.sim.crash("n1");
+    lab.on(2, async |node| node.replace_peer(3, 4, "n4").await.unwrap());
+    lab.sim.crash("n3");
+    // It also has another port now.
+    let moved = builder(1, 3).peers([(1, "n1:7400"), (2, "n2"), (3, "n3")]);
+    lab.builders.borrow_mut().insert(1, moved);
+    lab.reboot(1);
+    let first = lab.open(1, List::default());
+    lab.until(|lab| lab.read(&first).is_ok() && lab.members(4).peers[&1] == "n1:7400");
+    lab.sim.crash("n2");
+    assert_eq!(lab.add(&first, "b"), Ok(2));
+}
+
+#[test]
+fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    let first = lab.lead(1);
+    let won =
+        |lab: &mut Lab, id, it: Leadership| lab.on(id, async move |_| it.won().await.unwrap());
+    let old = won(&mut lab, 1, first.clone());
+    let second = lab.lead(2);
+    lab.hosts.pause("n3");
+    lab.pass(Duration::from_secs(2));
+    lab.hosts.resume("n3");
+    lab.until_quorate(1, 3);
+
+    // The command passes the check of the lease, and then waits in the cut.
+    lab.sim.partition("n1", "n2");
+    lab.sim.partition("n1", "n3");
+    let (replica, term) = (lists[0].1.clone(), old.clone());
+    let late = lab.begin(1, async move |_| {
+        assert!(term.is_valid());
+        replica.apply_as(&term, "late".into()).await
+    });
+    let new = won(&mut lab, 2, second.clone());
+    assert!(new.token() > old.token() && !lab.leads(1, &first));
+    assert_eq!(lab.read(&lists[1]), Ok(vec![]));
+    lab.sim.repair("n1", "n2");
+    lab.sim.repair("n1", "n3");
+    assert_eq!(lab.finish(late), Err(ApplyError::Deposed));
+
+    let mut leader = lab.on(3, async |node| node.leader("indexer").await.unwrap());
+    lab.until(|lab| {
+        let second = second.clone();
+        lab.on(2, async move |_| second.hand_over(1).await.is_ok())
+    });
+    lab.pass(Duration::from_millis(500));
+    assert!(!lab.leads(1, &first), "the old leader still has its term");
+    let token = new.token();
+    drop(new);
+    let last = won(&mut lab, 1, first);
+    let seen = lab.on(3, async move |_| leader.changed().await.unwrap().unwrap());
+    assert!(last.token() > token && (seen.node, seen.token) == (1, last.token()));
+}
+
+#[test]
+fn the_key_changes_while_commands_go_on() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[0], "a").unwrap();
+    lab.on(1, async |node| node.change_key([8; 32]).await.unwrap());
+    lab.add(&lists[0], "b").unwrap();
+    lab.until(|lab| lab.members(1).other_keys == [2, 3].into());
+    lab.on(2, async |node| node.change_key([8; 32]).await.unwrap());
+    let restart = |lab: &mut Lab, builder| {
+        lab.builders.borrow_mut().insert(3, builder);
+        lab.reboot(3);
+        lab.pass(Duration::from_secs(3));
+        lab.add(&lists[0], "c").unwrap();
+        lab.members(3).is_quorate
+    };
+    assert!(restart(
+        &mut lab,
+        builder(3, 3).key([8; 32]).previous_key([7; 32])
+    ));
+    assert!(!restart(&mut lab, builder(3, 3)));
+    assert!(restart(&mut lab, builder(3, 3).key([8; 32])));
+}
