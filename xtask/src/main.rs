@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
-const TASKS: [(&str, &str); 21] = [
+const TASKS: [(&str, &str); 22] = [
     (
         "clients",
         "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/PERFORMANCE.md",
@@ -42,6 +42,10 @@ const TASKS: [(&str, &str); 21] = [
     (
         "links",
         "cost of failing links, compared with corosync; --repeats N",
+    ),
+    (
+        "lockd",
+        "the example service under load, with DNS: new addresses, new nodes, a new key; its elections beside etcd's",
     ),
     (
         "logs",
@@ -82,7 +86,7 @@ const TASKS: [(&str, &str); 21] = [
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 25] = [
+const LONG: [&str; 28] = [
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..5000 --engine turmoil",
@@ -95,6 +99,9 @@ const LONG: [&str; 25] = [
     "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_TROUBLES=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations no_fault_costs",
     "cargo test -p ringwright-cli --locked --test pcs -- --ignored long_",
+    "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-cluster",
+    "cargo test --manifest-path examples/lockd/Cargo.toml",
+    "xtask/lockd",
     "xtask/mutants",
     "xtask/fuzz 6",
     "xtask/sanitize",

@@ -1,0 +1,9 @@
+# From the repository's root: docker build -f examples/lockd/Dockerfile -t lockd .
+FROM rust:1.95-trixie AS build
+COPY . /src
+RUN cargo install --locked --path /src/examples/lockd --root /out
+
+FROM debian:trixie-slim
+COPY --from=build /out/bin/lockd /usr/local/bin/
+ENV LOCKD_HTTP=0.0.0.0:8000 LOCKD_ADMIN=127.0.0.1:9000 LOCKD_STORE=/data/lockd LOCKD_KEY=/run/secrets/key
+CMD ["lockd"]
