@@ -183,7 +183,8 @@ impl Builder {
         self
     }
 
-    /// Starts the node on tokio's current runtime. It doesn't wait for the other nodes.
+    /// Starts the node on tokio's current runtime. It doesn't wait for the other nodes. Only an empty node that lists nobody else
+    /// listens for 3 s first, in case it belongs to a cluster that has grown.
     ///
     /// # Errors
     /// If there is no key, a setting is wrong, the port is in use, or the directory is locked or unusable.
@@ -233,6 +234,9 @@ impl Builder {
             }
         };
         let node = node.map_err(BuildError::Start)?;
+        if profile.listed.len() == 1 && prepared.is_empty() {
+            directory.await_callers(&node).await;
+        }
         let started = cluster::start(&node, prepared, profile, Some(directory)).await;
         // Nobody else has the node yet.
         let _ = node

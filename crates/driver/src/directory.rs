@@ -31,6 +31,8 @@ use crate::{Node, files, host};
 const PERIOD: Duration = Duration::from_secs(1);
 /// A node that is on no list is forgotten after this silence.
 const GUEST_SILENCE: Duration = Duration::from_mins(1);
+/// A new node that is called waits this many token timeouts for a ring with its callers.
+const JOIN_FACTOR: u32 = 20;
 /// Calls that wait here. A caller repeats its call.
 const CALLS_MAX: usize = 64;
 /// The file with the agreed peers' addresses, which a node needs before it can ask the others.
@@ -73,12 +75,6 @@ impl Keys {
 
     fn prepare(&mut self, key: &Secret) -> Result<u32, String> {
         let next = key.credentials(&self.name)?;
-        if self.next.as_ref().is_some_and(|it| *it != next) {
-            return Err(
-                "the last change of the key isn't complete: give that key to all members first"
-                    .into(),
-            );
-        }
         self.next = Some(next).filter(|next| *next != self.present);
         Ok(self.fingerprint())
     }
@@ -257,6 +253,39 @@ impl Directory {
         Ok(bound)
     }
 
+    /// Waits for a cluster that knows this node. One that is empty, and lists only itself, would otherwise found a second one at once.
+    pub(crate) async fn await_callers(&mut self, node: &Node) {
+        // Peers ping a silent node four times within their token timeout.
+        let (began, token) = (Instant::now(), self.timing().token());
+        let mut joined =
+            std::pin::pin!(node.until(|node| node.engine().ring().members().len() > 1));
+        loop {
+            let patience = if self.entries.is_empty() {
+                token
+            } else {
+                token * JOIN_FACTOR
+            };
+            tokio::select! {
+                biased;
+                _ = &mut joined => return,
+                () = sleep_until(began + patience) => return,
+                Some((id, from)) = self.calls.recv() => self.on_call(id, from),
+            }
+            self.apply(node).await;
+        }
+    }
+
+    async fn apply(&mut self, node: &Node) {
+        if let Some((knet, listen)) = &self.bound
+            && std::mem::take(&mut self.is_changed)
+        {
+            knet.update(self.transport(*listen));
+            if let Err(error) = node.set_config(self.config()).await {
+                warn!("the list of peers can't be applied: {error}");
+            }
+        }
+    }
+
     /// Runs until the node or its cluster ends.
     pub(crate) async fn run(
         mut self,
@@ -295,14 +324,7 @@ impl Directory {
             if let Some((registry, members)) = latest {
                 self.on_agreed(&registry, &members);
             }
-            if let Some((knet, listen)) = &self.bound
-                && std::mem::take(&mut self.is_changed)
-            {
-                knet.update(self.transport(*listen));
-                if let Err(error) = node.set_config(self.config()).await {
-                    warn!("the list of peers can't be applied: {error}");
-                }
-            }
+            self.apply(&node).await;
             if let Some((reply, result)) = accepted {
                 // The caller may be gone.
                 let _ = reply.send(result);

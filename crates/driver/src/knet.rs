@@ -153,13 +153,18 @@ impl Transport for Knet {
         };
         drop(pending);
         self.is_rekeying |= self.links.credentials != links.credentials;
-        let next = links.next.clone().filter(|_| links.next != self.links.next);
+        let step = (links.next != self.links.next).then(|| match &links.next {
+            Some(next) => Rekey::Prepare(Some(next.clone())),
+            None => Rekey::Finish,
+        });
         self.links = links;
         self.addresses.follow(&self.links.own);
         if let Some(socket) = socket {
             socket.reconfigure(self);
-            if next.is_some() {
-                socket.rekey(Rekey::Prepare(next));
+            if let Some(step) =
+                step.filter(|it| !self.is_rekeying || matches!(it, Rekey::Prepare(_)))
+            {
+                socket.rekey(step);
             }
         }
     }

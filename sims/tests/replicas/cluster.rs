@@ -161,6 +161,37 @@ fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
 }
 
 #[test]
+fn a_wiped_founder_joins_the_cluster_that_has_grown_from_it() {
+    let mut lab = Lab::with([builder(1, 1), builder(2, 3), builder(3, 3)], 1);
+    let lists = lab.lists::<3>();
+    lab.until_quorate(1, 3);
+    for id in [2, 3] {
+        lab.on(1, async move |node| {
+            node.add_peer(id, name(id)).await.unwrap()
+        });
+    }
+    lab.add(&lists[0], "a").unwrap();
+    lab.wipe(1);
+    let first = lab.open(1, List::default());
+    assert_eq!(lab.add(&first, "b"), Ok(2));
+
+    // If it is cut off, it founds a cluster of its own. Once refused, it doesn't serve again.
+    lab.sim.partition("n1", "n2");
+    lab.sim.partition("n1", "n3");
+    lab.wipe(1);
+    let first = lab.open(1, List::default());
+    assert_eq!(lab.add(&first, "c"), Ok(1));
+    lab.sim.repair("n1", "n2");
+    lab.sim.repair("n1", "n3");
+    lab.until(|lab| matches!(lab.read(&first), Err(ApplyError::Ended(_))));
+    let again = lab.open_with(1, List::default(), |it| it).err().unwrap();
+    assert!(
+        again.to_string().contains("another installation"),
+        "{again}"
+    );
+}
+
+#[test]
 fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
@@ -208,7 +239,9 @@ fn the_key_changes_while_commands_go_on() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
     lab.add(&lists[0], "a").unwrap();
-    lab.on(1, async |node| node.change_key([8; 32]).await.unwrap());
+    for key in [[9; 32], [8; 32]] {
+        lab.on(1, async move |node| node.change_key(key).await.unwrap());
+    }
     lab.add(&lists[0], "b").unwrap();
     lab.until(|lab| lab.members(1).other_keys == [2, 3].into());
     lab.on(2, async |node| node.change_key([8; 32]).await.unwrap());

@@ -79,7 +79,8 @@ impl Node {
         self.await_change(id, true, is_done).await
     }
 
-    /// Removes a peer, which may be running or gone for good. When this returns, the node may be stopped. If it keeps running, it has no
+    /// Removes a peer, which may be running or gone for good; nothing happens if it is no peer.
+    /// When this returns, the node may be stopped. If it keeps running, it has no
     /// vote and owns nothing, but still gets all state: [change the key](Node::change_key) to shut it out.
     ///
     /// # Errors
@@ -181,12 +182,13 @@ impl Node {
         cluster.apply(Command::Force(peers)).await.map(|()| forced)
     }
 
-    /// Lets this node accept a new [key](crate::Builder::key). Call it on every node, in any order. When all members have it, they change
+    /// Lets this node accept a new [key](crate::Builder::key). Call it on every node, in any order; a later call corrects an earlier one.
+    /// When all members have it, they change
     /// to it and refuse the old one; [`Members::other_keys`] says who is awaited. A node that was away meanwhile comes back once it has the
     /// new key too. For the next start, give [`Builder::previous_key`](crate::Builder::previous_key) the old one until the change is over.
     ///
     /// # Errors
-    /// [`ClusterError::Refused`] if the key is too short, the last change isn't over, or the node has its key from a corosync.conf.
+    /// [`ClusterError::Refused`] if the key is too short, or the node has its key from a corosync.conf.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
         let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster().await?);
         let Some(changes) = &cluster.key_changes else {

@@ -117,7 +117,11 @@ async fn apply(replica: Replica<Shared>, commands: Vec<Command>) {
         let replica = replica.clone();
         calls.spawn(async move { replica.apply(command).await });
     }
-    if calls.join_all().await.iter().any(Result::is_err) {
+    let mut has_failed = false;
+    while let Some(result) = calls.join_next().await {
+        has_failed |= !matches!(result, Ok(Ok(_)));
+    }
+    if has_failed {
         sleep(RETRY).await;
     }
 }
@@ -319,12 +323,13 @@ impl Task {
     }
 
     fn publish_members(&mut self) {
-        let members = Members::new(
+        let mut members = Members::new(
             self.told.0,
             &self.told.1,
             &self.last,
             self.member.profile_mut().key,
         );
+        members.other_keys.remove(&self.node.me.0);
         if set(&self.members, members) {
             self.members.borrow().record(self.node.me.0);
         }

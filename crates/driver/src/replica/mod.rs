@@ -169,6 +169,10 @@ pub(crate) async fn prepare<S: Machine>(
 }
 
 impl<S: Machine> Prepared<S> {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.opened.log.is_empty()
+    }
+
     pub(crate) async fn start(
         self,
         node: Node,

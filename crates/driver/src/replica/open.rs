@@ -21,6 +21,10 @@ use crate::host;
 const CLAIM_ATTEMPTS: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
+/// The extension of a file that says why the others have refused a log. Without it, that log would serve after each restart until it
+/// meets them again.
+pub(super) const STRANGER: &str = "stranger";
+
 /// The lock that says that a replica is in use. It is given up at once when the replica ends, while its last writes may take any time:
 /// those hold a second lock, for which the next replica waits.
 #[derive(Default)]
@@ -135,6 +139,20 @@ pub(super) async fn open<S: Machine>(
 impl<S: Machine> Opened<S> {
     fn read(&mut self, path: &Path, lock: &Lock) -> io::Result<()> {
         let (file, mut log, trust) = LogFile::open(path.to_owned(), lock.clone())?;
+        let mark = path.with_extension(STRANGER);
+        if let Some(why) = files::read(&mark)?.filter(|it| !it.is_empty()) {
+            if !log.is_empty() {
+                let (path, why, mark) = (
+                    path.display(),
+                    String::from_utf8_lossy(&why),
+                    mark.display(),
+                );
+                return Err(io::Error::other(format!(
+                    "{path}: {why}. Delete its files to join the others, or only {mark} to go on from it"
+                )));
+            }
+            files::remove(&mark)?;
+        }
         let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
         self.snapshots = Snapshots::open(path, lock, wanted, trust == Trust::Damaged)?;
         let lost = match log.snapshot() {

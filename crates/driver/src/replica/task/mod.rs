@@ -10,19 +10,19 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use ringwright_node::{Event, GroupName, group};
-use ringwright_replica::{Config, Failure, Obstacle, Output, Replica, Trust};
+use ringwright_replica::{Config, Failure, Obstacle, Output, Replica, Stranger, Trust};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
 use super::error::Waiting;
-use super::open::{Claim, Opened};
+use super::open::{Claim, Opened, STRANGER};
 use super::parts::{Incoming, Outgoing};
 use super::state::{Machine, Typed};
 use super::ties::Pulse;
 use crate::clock::Clock;
-use crate::{GroupSession, Node, NodeEvent, Reader, Refused, host};
+use crate::{GroupSession, Node, NodeEvent, Reader, Refused, files, host};
 use callers::Callers;
 pub(super) use callers::Request;
 use cluster::Cluster;
@@ -63,6 +63,8 @@ struct Task<S: Machine> {
     cluster: Cluster,
     /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
     is_damaged: bool,
+    /// Why the others have refused its log.
+    stranger: Option<Stranger>,
     /// True if the replica served after the last outputs; a change is logged.
     serves: bool,
     /// The obstacle that was logged last, and when to look for another.
@@ -96,6 +98,10 @@ pub(super) async fn start<S: Machine>(
             .await?
         }
     };
+    let mark = opened
+        .file
+        .as_ref()
+        .map(|it| it.path().with_extension(STRANGER));
     let config = Config::new(node.me().0, voters, host::unique())
         .with_version(S::FORMAT)
         .with_own_store(S::HAS_OWN_STORE)
@@ -119,6 +125,7 @@ pub(super) async fn start<S: Machine>(
         jobs: Jobs::new(opened.file, whole, opened.snapshots),
         callers: Callers::new(timeout),
         cluster,
+        stranger: None,
         serves: false,
         obstacle: None,
         obstacle_at: None,
@@ -133,6 +140,17 @@ pub(super) async fn start<S: Machine>(
     );
     host::spawn(async move {
         let Break(why) = task.run(&mut requests, &changes).await;
+        if let Some((mark, why)) = mark.zip(task.stranger) {
+            let write = move || {
+                files::replace(
+                    mark.parent().unwrap_or(&mark),
+                    &mark,
+                    why.to_string().as_bytes(),
+                )
+            };
+            // If this fails, the others refuse it again.
+            let _ = host::on_disk(write).await;
+        }
         if let Some(claim) = claim.upgrade() {
             claim.release();
         }
@@ -390,6 +408,7 @@ impl<S: Machine> Task<S> {
                 self.cluster.forget_fences();
             }
             Output::Stranger(why) => {
+                self.stranger = Some(why);
                 return self.stop(format!("{why}; to join them, delete its files"));
             }
         }
