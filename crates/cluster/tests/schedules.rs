@@ -121,7 +121,8 @@ impl World {
             1 => host.paused_until = self.now + STEP * self.random.below(40),
             2 | 3 => host.side = 1,
             4 | 5 => (host.side, host.is_deaf, host.applied) = (0, false, 0),
-            6 => host.is_deaf = true,
+            6 | 12 => (host.side, host.is_deaf) = (0, true),
+            13 => host.member.on_break(),
             7 | 8 => self.commit(Command::AddPeer(node, String::new())),
             9 | 10 => self.commit(Command::RemovePeer(node)),
             11 => {
