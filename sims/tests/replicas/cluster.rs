@@ -167,7 +167,7 @@ fn a_wiped_founder_joins_the_cluster_that_has_grown_from_it() {
     lab.until_quorate(1, 3);
     for id in [2, 3] {
         lab.on(1, async move |node| {
-            node.add_peer(id, name(id)).await.unwrap()
+            node.add_peer(id, name(id)).await.unwrap();
         });
     }
     lab.add(&lists[0], "a").unwrap();

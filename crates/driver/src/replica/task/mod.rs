@@ -6,6 +6,7 @@ mod jobs;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow::{self, Break, Continue};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -87,16 +88,7 @@ pub(super) async fn start<S: Machine>(
     let cluster = Cluster::new(&node.ties, voters.is_none(), channels.pulse);
     let voters = match voters.or_else(|| cluster.first_voters()) {
         Some(voters) => voters,
-        None => {
-            node.query(|node| {
-                node.config()
-                    .nodes()
-                    .iter()
-                    .map(|entry| entry.id.0)
-                    .collect()
-            })
-            .await?
-        }
+        None => nodelist(&node).await?,
     };
     let mark = opened
         .file
@@ -141,15 +133,7 @@ pub(super) async fn start<S: Machine>(
     host::spawn(async move {
         let Break(why) = task.run(&mut requests, &changes).await;
         if let Some((mark, why)) = mark.zip(task.stranger) {
-            let write = move || {
-                files::replace(
-                    mark.parent().unwrap_or(&mark),
-                    &mark,
-                    why.to_string().as_bytes(),
-                )
-            };
-            // If this fails, the others refuse it again.
-            let _ = host::on_disk(write).await;
+            mark_stranger(mark, why).await;
         }
         if let Some(claim) = claim.upgrade() {
             claim.release();
@@ -158,6 +142,29 @@ pub(super) async fn start<S: Machine>(
         end.get_or_init(|| why);
     });
     Ok(())
+}
+
+async fn nodelist(node: &Node) -> Result<BTreeSet<u32>, Refused> {
+    node.query(|node| {
+        node.config()
+            .nodes()
+            .iter()
+            .map(|entry| entry.id.0)
+            .collect()
+    })
+    .await
+}
+
+/// Keeps a log that the others have refused from being opened again. If this fails, they refuse it again.
+async fn mark_stranger(mark: PathBuf, why: Stranger) {
+    let write = move || {
+        files::replace(
+            mark.parent().unwrap_or(&mark),
+            &mark,
+            why.to_string().as_bytes(),
+        )
+    };
+    let _ = host::on_disk(write).await;
 }
 
 pub(super) fn group_name(name: &str) -> Result<GroupName, Refused> {
