@@ -28,6 +28,18 @@ pub struct Peer {
     pub address: String,
     /// Whether it votes.
     pub role: Role,
+    /// The peers that it was last started with; empty until it has run.
+    listed: BTreeSet<u32>,
+}
+
+impl Peer {
+    fn new(address: String, role: Role) -> Self {
+        Self {
+            address,
+            role,
+            listed: BTreeSet::new(),
+        }
+    }
 }
 
 /// What a process tells the others about itself.
@@ -102,6 +114,9 @@ pub enum Refusal {
     Needed(u32),
     /// This node is no candidate for the item, or the item has another owner by now.
     NoCandidate(u32),
+    /// This node and all on its list have the same old list, and the others would be a majority without them. If these nodes lost their
+    /// disks, they would found a second cluster beside the first.
+    Outgrown(u32),
 }
 
 impl fmt::Display for Refusal {
@@ -115,6 +130,10 @@ impl fmt::Display for Refusal {
             Self::NoCandidate(node) => write!(
                 f,
                 "node {node} is no candidate, or this node no longer leads"
+            ),
+            Self::Outgrown(node) => write!(
+                f,
+                "restart node {node} with the present peers in its list first: with its old list, it could found a second cluster after losing its disk"
             ),
         }
     }
@@ -141,17 +160,12 @@ fn is_majority(nodes: &BTreeSet<u32>, voters: &BTreeSet<u32>) -> bool {
 impl Registry {
     /// Creates the first state, with these voters and their addresses.
     pub fn new(voters: impl IntoIterator<Item = (u32, String)>) -> Self {
-        let peer = |(node, address)| {
-            (
-                node,
-                Peer {
-                    address,
-                    role: Role::Voter,
-                },
-            )
-        };
-        let peers: BTreeMap<_, _> = voters.into_iter().map(peer).collect();
-        let seen = peers.keys().copied().collect();
+        let peer = |(node, address)| (node, Peer::new(address, Role::Voter));
+        let mut peers: BTreeMap<_, _> = voters.into_iter().map(peer).collect();
+        let seen: BTreeSet<u32> = peers.keys().copied().collect();
+        for peer in peers.values_mut() {
+            peer.listed.clone_from(&seen);
+        }
         Self {
             peers,
             seen,
@@ -261,6 +275,7 @@ impl Registry {
     fn join(&mut self, new: Process) {
         if let Some(peer) = self.peers.get_mut(&new.node) {
             peer.address.clone_from(&new.profile.address);
+            peer.listed.clone_from(&new.profile.listed);
         }
         let mut running = self.processes.values_mut().filter(|it| it.lapsed.is_none());
         match running.find(|it| it.node == new.node) {
@@ -286,13 +301,33 @@ impl Registry {
         {
             return Err(Refusal::AddressTaken(*other));
         }
-        let role = if self.voters().contains(&node) {
-            Role::Voter
+        if let Some(peer) = self.peers.get_mut(&node) {
+            peer.address = address;
+            if peer.role == Role::Leaving {
+                peer.role = Role::Voter;
+            }
+        } else if let Some(founder) = self.outgrown_by(node) {
+            return Err(Refusal::Outgrown(founder));
         } else {
-            Role::Learner
-        };
-        self.peers.insert(node, Peer { address, role });
+            self.peers.insert(node, Peer::new(address, Role::Learner));
+        }
         Ok(())
+    }
+
+    /// Returns a peer whose list could found a cluster while this one, with the new node, has a majority outside that list. A first start
+    /// needs all listed nodes with the same list, so one restart with a longer list ends the danger.
+    fn outgrown_by(&self, new: u32) -> Option<u32> {
+        let all: BTreeSet<u32> = self.peers.keys().copied().chain([new]).collect();
+        let can_found = |list: &BTreeSet<u32>| {
+            !list.is_empty()
+                && list
+                    .iter()
+                    .all(|node| self.peers.get(node).is_some_and(|it| it.listed == *list))
+        };
+        let mut peers = self.peers.iter();
+        let found =
+            peers.find(|(_, it)| can_found(&it.listed) && is_majority(&(&all - &it.listed), &all));
+        found.map(|(node, _)| *node)
     }
 
     fn can_do_without(&self, node: u32) -> bool {
@@ -319,13 +354,7 @@ impl Registry {
                 .get(node)
                 .map(|it| it.address.clone())
                 .unwrap_or_default();
-            (
-                *node,
-                Peer {
-                    address,
-                    role: Role::Voter,
-                },
-            )
+            (*node, Peer::new(address, Role::Voter))
         };
         self.peers = voters.iter().map(peer).collect();
         self.epoch += 1;
@@ -396,5 +425,46 @@ impl Registry {
         }
         self.epoch += 1;
         self.seen.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn restart(registry: &mut Registry, node: u32, last_listed: u32) {
+        let profile = Profile {
+            listed: (1..=last_listed).collect(),
+            ..Profile::default()
+        };
+        let (nonce, floor, lease) = (last_listed.into(), 0, Duration::ZERO);
+        registry
+            .apply(Command::Join {
+                node,
+                nonce,
+                floor,
+                lease,
+                profile,
+            })
+            .unwrap();
+    }
+
+    #[test]
+    fn founders_with_an_old_list_are_never_outnumbered() {
+        for founders in 1..=3 {
+            let mut registry = Registry::new((1..=founders).map(|node| (node, String::new())));
+            let add = |registry: &mut Registry, node| {
+                registry.apply(Command::AddPeer(node, String::new()))
+            };
+            for node in founders + 1..=2 * founders {
+                assert_eq!(add(&mut registry, node), Ok(()));
+            }
+            let next = 2 * founders + 1;
+            restart(&mut registry, founders, founders);
+            assert_eq!(add(&mut registry, next), Err(Refusal::Outgrown(1)));
+            assert_eq!(add(&mut registry, 1), Ok(()), "a known peer may still move");
+            restart(&mut registry, founders, next);
+            assert_eq!(add(&mut registry, next), Ok(()));
+        }
     }
 }

@@ -50,7 +50,10 @@ impl Address {
                 .all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
             && !name.bytes().all(|it| it.is_ascii_digit() || it == b'.');
         match (fixed, port) {
-            (Ok(fixed), _) if fixed.port() != 0 => Ok(Place::Fixed(fixed)),
+            (Ok(mut fixed), _) if fixed.port() != 0 => {
+                fixed.set_ip(fixed.ip().to_canonical());
+                Ok(Place::Fixed(fixed))
+            }
             (Err(_), Ok(port)) if is_name && port != 0 => {
                 Ok(Place::Named(name.to_ascii_lowercase(), port))
             }
@@ -75,6 +78,16 @@ impl Address {
 }
 
 impl Place {
+    /// Fails if the two have different versions of IP, as a node has only one socket. A name may have both.
+    pub(crate) fn check_reaches(&self, other: &Self) -> Result<(), String> {
+        match (self, other) {
+            (Self::Fixed(one), Self::Fixed(other)) if one.is_ipv6() != other.is_ipv6() => Err(
+                format!("{one} can't reach {other}: all nodes need the same version of IP"),
+            ),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns its socket addresses; none if its name doesn't resolve now.
     pub(crate) async fn resolve(&self) -> Vec<SocketAddr> {
         match (self, host::simulated()) {
@@ -112,6 +125,7 @@ mod tests {
             ("App-0.app:7400", "app-0.app:7400"),
             ("app", "app:5405"),
             ("10.0.0.1", "10.0.0.1:5405"),
+            ("::ffff:10.0.0.1", "10.0.0.1:5405"),
             ("fd00::1", "[fd00::1]:5405"),
             ("[fd00::1]:7", "[fd00::1]:7"),
         ] {

@@ -265,6 +265,7 @@ impl Builder {
     }
 
     fn places(&self) -> Result<BTreeMap<u32, Place>, String> {
+        let listen = self.listen.as_ref().map(Address::parse).transpose()?;
         let mut places = BTreeMap::new();
         for (id, address) in &self.peers {
             let place = address.of_peer(*id)?;
@@ -277,6 +278,9 @@ impl Builder {
                 } else {
                     format!("nodes {other} and {id} are both at {place}")
                 });
+            }
+            for other in places.values().chain(&listen) {
+                other.check_reaches(&place)?;
             }
             places.insert(*id, place);
         }

@@ -63,6 +63,25 @@ fn what_cannot_work_is_refused() {
             other().clear_text().peers([(1, "n1"), (2, "N1:5405")]),
             "are both at",
         ),
+        (
+            other()
+                .clear_text()
+                .peers([(1, "10.0.0.1"), (2, "::ffff:10.0.0.1")]),
+            "are both at",
+        ),
+        (
+            other()
+                .clear_text()
+                .peers([(1, "10.0.0.1"), (2, "fd00::2")]),
+            "same version of IP",
+        ),
+        (
+            other()
+                .clear_text()
+                .listen("0.0.0.0")
+                .peers([(1, "n1"), (2, "fd00::2")]),
+            "same version of IP",
+        ),
         (other().clear_text().peers([(1, "n1")]), "can't listen"),
         (other().clear_text().store("/data"), "is locked"),
     ] {
@@ -165,12 +184,23 @@ fn a_wiped_founder_joins_the_cluster_that_has_grown_from_it() {
     let mut lab = Lab::with([builder(1, 1), builder(2, 3), builder(3, 3)], 1);
     let lists = lab.lists::<3>();
     lab.until_quorate(1, 3);
-    for id in [2, 3] {
-        lab.on(1, async move |node| {
-            node.add_peer(id, name(id)).await.unwrap();
-        });
-    }
-    lab.add(&lists[0], "a").unwrap();
+    lab.on(1, async |node| {
+        node.add_peer(2, "n2").await.unwrap();
+        // Nodes 2 and 3 would be a majority beside a wiped node 1.
+        let refused = node.add_peer(3, "n3").await.unwrap_err();
+        assert!(
+            refused.to_string().starts_with("restart node 1"),
+            "{refused}"
+        );
+    });
+    lab.builders.borrow_mut().insert(1, builder(1, 3));
+    lab.reboot(1);
+    let _first = lab.open(1, List::default());
+    lab.until(|lab| lab.on(2, async |node| node.add_peer(3, "n3").await.is_ok()));
+    lab.add(&lists[1], "a").unwrap();
+
+    // An operator goes back to the first list.
+    lab.builders.borrow_mut().insert(1, builder(1, 1));
     lab.wipe(1);
     let first = lab.open(1, List::default());
     assert_eq!(lab.add(&first, "b"), Ok(2));

@@ -52,15 +52,19 @@ impl Node {
     /// costs no majority. If it already runs, this call waits for that.
     ///
     /// # Errors
-    /// [`ClusterError::Refused`] if the address is wrong or another peer's, or if a node from a corosync.conf doesn't have this one in its
-    /// file. [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if it takes more than a minute.
+    /// [`ClusterError::Refused`] if the address is wrong, another peer's, or of the other version of IP; if a node from a corosync.conf
+    /// doesn't have this one in its file; or if the cluster would have more than doubled since any of its founders got a new list.
+    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if it takes more than a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
-        let mut address = address
-            .into()
-            .of_peer(id)
-            .map_err(ClusterError::Refused)?
-            .to_string();
-        let cluster = self.cluster().await?;
+        let place = address.into().of_peer(id).map_err(ClusterError::Refused)?;
+        let (mut address, cluster) = (place.to_string(), self.cluster().await?);
+        let peers = cluster.published.members.borrow().peers.clone();
+        for other in peers
+            .values()
+            .filter_map(|it| Address::from(it).parse().ok())
+        {
+            other.check_reaches(&place).map_err(ClusterError::Refused)?;
+        }
         if !cluster.is_built() {
             if !self
                 .query(move |node| node.config().nodes().iter().any(|it| it.id.0 == id))
