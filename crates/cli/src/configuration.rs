@@ -185,7 +185,7 @@ fn readable(cib: &Cib) -> Result<String, Failure> {
 
 /// Records the time, user and host of the change, like Pacemaker.
 fn record_change(cib: &mut Cib) {
-    let time = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y");
+    let time = jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Y");
     cib.attrs.set("cib-last-written", &time.to_string());
     cib.attrs.set("update-client", "ringwright");
     let facts = [

@@ -314,7 +314,7 @@ mod tests {
         };
         let output = text(Some(&snapshot));
         for line in [
-            "ringwright_up{} 1.0",
+            "ringwright_up 1.0",
             "ha_cluster_corosync_quorate{} 1.0",
             "ha_cluster_corosync_quorum_votes{type=\"expected_votes\"} 3.0",
             "ha_cluster_corosync_ring_errors{} 1.0",
@@ -327,6 +327,6 @@ mod tests {
                 "{line} is not in\n{output}"
             );
         }
-        assert!(text(None).contains("ringwright_up{} 0.0"));
+        assert!(text(None).contains("ringwright_up 0.0"));
     }
 }

@@ -516,7 +516,7 @@ fn metrics_are_served_while_the_daemon_and_another_client_are_silent() {
     let response = std::io::read_to_string(client).unwrap();
     exporter.kill().unwrap();
     exporter.wait().unwrap();
-    assert!(response.contains("\nringwright_up{} 0"), "{response}");
+    assert!(response.contains("\nringwright_up 0"), "{response}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, stderr};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use ringwright_command::Failure;
 use ringwright_config::{Debug, Logging, Timestamp};
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -182,6 +182,6 @@ struct Clock(&'static str);
 
 impl FormatTime for Clock {
     fn format_time(&self, w: &mut Writer<'_>) -> std::fmt::Result {
-        write!(w, "{}", Zoned::now().strftime(self.0))
+        write!(w, "{}", ZonedDateTime::now().strftime(self.0))
     }
 }

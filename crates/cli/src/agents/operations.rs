@@ -55,7 +55,7 @@ fn line(resource: &Resource, node: &str, entry: &HistoryEntry) -> String {
         .last_rc_change
         .and_then(|at| Timestamp::from_second(at).ok());
     let times = changed.map_or_else(String::new, |at| {
-        let at = at.to_zoned(TimeZone::system());
+        let at = at.to_zoned_datetime(TimeZone::system());
         let (at, took) = (at.strftime(TIME), entry.exec_time.unwrap_or(0));
         format!(", last-rc-change='{at}', exec={took}ms")
     });

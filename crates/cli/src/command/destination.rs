@@ -154,7 +154,7 @@ impl Destination {
         };
         let duration = word.strip_prefix("lifetime=");
         let span = duration.and_then(|text| text.parse::<jiff::Span>().ok());
-        let now = jiff::Zoned::now().with_time_zone(jiff::tz::TimeZone::UTC);
+        let now = jiff::ZonedDateTime::now().with_time_zone(jiff::tz::TimeZone::UTC);
         let end = span.and_then(|span| now.checked_add(span).ok());
         let end = end.filter(|end| *end > now);
         let end = end.ok_or_else(|| {
@@ -170,7 +170,7 @@ impl Destination {
             return Err(Failure::new(format!("`{word}` is for `move` and `ban`")));
         }
         let node = self.node.as_deref();
-        let now = written(&jiff::Zoned::now().with_time_zone(jiff::tz::TimeZone::UTC));
+        let now = written(&jiff::ZonedDateTime::now().with_time_zone(jiff::tz::TimeZone::UTC));
         let gone = self.target.change(|cib| {
             if expired {
                 return resource::clear_expired(cib, &self.resource, node, &now);
@@ -186,7 +186,7 @@ impl Destination {
 }
 
 /// Formats a time in UTC like Pacemaker's tools do in constraints that expire.
-fn written(time: &jiff::Zoned) -> String {
+fn written(time: &jiff::ZonedDateTime) -> String {
     time.strftime("%Y-%m-%d %H:%M:%SZ").to_string()
 }
 

@@ -38,7 +38,7 @@ impl Events {
             if self.json {
                 writeln!(out, "{}", serde_json::json!(event))?;
             } else {
-                let time = jiff::Zoned::now().strftime("%H:%M:%S%.3f");
+                let time = jiff::ZonedDateTime::now().strftime("%H:%M:%S%.3f");
                 let (style, text) = (style(&event.event), event.text);
                 writeln!(out, "{FAINT}{time}{FAINT:#}  {style}{text}{style:#}")?;
             }

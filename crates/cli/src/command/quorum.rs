@@ -106,7 +106,7 @@ impl Quorum {
         } else if self.why {
             write!(out, "{}", quorum.why)?;
         } else {
-            let date = jiff::Zoned::now().strftime("%a %b %e %H:%M:%S %Y");
+            let date = jiff::ZonedDateTime::now().strftime("%a %b %e %H:%M:%S %Y");
             write!(out, "{}", text::quorum(&quorum, &date.to_string()))?;
         }
         Ok(ExitCode::from(if quorum.quorate { 0 } else { 2 }))

@@ -312,7 +312,7 @@ fn history(state: &resources::Resources, only: Option<&str>) -> Result<(), Failu
     let past = past.map(|past| {
         let seconds = i64::try_from(past.at).unwrap_or_default();
         let at = jiff::Timestamp::from_second(seconds).unwrap_or_default();
-        let at = at.to_zoned(jiff::tz::TimeZone::system());
+        let at = at.to_zoned_datetime(jiff::tz::TimeZone::system());
         let at = at.strftime("%Y-%m-%d %H:%M:%S");
         let (node, by) = (&past.node, &past.by);
         match &past.failure {

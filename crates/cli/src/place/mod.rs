@@ -275,7 +275,7 @@ pub(crate) fn time(text: &str) -> Result<i64, String> {
     let date = text.parse::<jiff::civil::DateTime>();
     let utc = date
         .ok()
-        .and_then(|date| date.to_zoned(jiff::tz::TimeZone::UTC).ok());
+        .and_then(|date| date.to_zoned_datetime(jiff::tz::TimeZone::UTC).ok());
     utc.map(|zoned| zoned.timestamp().as_second())
         .ok_or_else(|| "expected seconds since 1970, or a time such as 2026-11-25T12:00:00Z".into())
 }

@@ -150,7 +150,7 @@ fn time(seconds: u64) -> String {
     Timestamp::from_second(seconds).map_or_else(
         |_| "?".to_owned(),
         |time| {
-            let zoned = time.to_zoned(TimeZone::system());
+            let zoned = time.to_zoned_datetime(TimeZone::system());
             zoned.strftime(TIME).to_string()
         },
     )

@@ -6,8 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
-use pcap_file::PcapError;
-use pcap_file::pcap::PcapReader;
+use pcap_file::pcap::{PcapReadError, PcapReader};
 use ringwright_command::Failure;
 use ringwright_knet::Key;
 
@@ -131,10 +130,10 @@ impl Capture {
         self.frames += 1;
         let frame = self.frames;
         let time = packet
-            .timestamp
-            .saturating_sub(*self.start.get_or_insert(packet.timestamp));
-        let cut = packet.data.len() < usize::try_from(packet.orig_len).unwrap_or(usize::MAX);
-        Ok(Some(match self.packets.push(time, &packet.data) {
+            .timestamp()
+            .saturating_sub(*self.start.get_or_insert(packet.timestamp()));
+        let cut = packet.data().len() < usize::try_from(packet.orig_len()).unwrap_or(usize::MAX);
+        Ok(Some(match self.packets.push(time, packet.data()) {
             Ok(Content::Datagram {
                 from,
                 to,
@@ -175,8 +174,8 @@ impl Capture {
                 time,
                 why: format!(
                     "captured {} of {} bytes",
-                    packet.data.len(),
-                    packet.orig_len
+                    packet.data().len(),
+                    packet.orig_len()
                 ),
             },
             Err(why) => Item::Broken { frame, time, why },
@@ -185,12 +184,12 @@ impl Capture {
 }
 
 /// Formats an error with its source, which the library reports separately.
-fn describe(error: &PcapError) -> String {
+fn describe(error: &PcapReadError) -> String {
     match error {
-        PcapError::IoError(source) if source.kind() == io::ErrorKind::UnexpectedEof => {
+        PcapReadError::Io(source) if source.kind() == io::ErrorKind::UnexpectedEof => {
             "the file ends within it".into()
         }
-        PcapError::IoError(source) => source.to_string(),
+        PcapReadError::Io(source) => source.to_string(),
         other => other.to_string(),
     }
 }

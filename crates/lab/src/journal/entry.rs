@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use jiff::{Timestamp, Zoned, tz::TimeZone};
+use jiff::{Timestamp, ZonedDateTime, tz::TimeZone};
 use serde_json::{Map, Value};
 
 /// Level of detail.
@@ -44,16 +44,16 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// Returns the local time by the host's clock.
-    pub(crate) fn local(&self) -> Zoned {
+    pub(crate) fn local(&self) -> ZonedDateTime {
         local(self.wall)
     }
 }
 
 /// Converts to local time.
-pub(crate) fn local(wall: u64) -> Zoned {
+pub(crate) fn local(wall: u64) -> ZonedDateTime {
     let nanos = i128::from(wall);
     let time = Timestamp::from_nanosecond(nanos).unwrap_or(Timestamp::UNIX_EPOCH);
-    time.to_zoned(TimeZone::system())
+    time.to_zoned_datetime(TimeZone::system())
 }
 
 /// An entry without its time.
