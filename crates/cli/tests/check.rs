@@ -1,8 +1,4 @@
 //! Tests `ringwright check`: output, exit status and written files.
-//!
-//! `REWRITE=1 cargo test -p ringwright-cli --test check` rewrites the expected texts; check the diff.
-
-mod support;
 
 use std::fs;
 use std::io::Write;
@@ -11,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use support::CommandOutput;
+
+use crate::support::{self, CommandOutput};
 
 /// Runs `ringwright check` in the directory of configurations, which keeps the paths in its output short.
 fn check(args: &[&str]) -> CommandOutput {
@@ -36,22 +33,11 @@ fn report() -> Vec<u8> {
     fs::read(configurations().join("report.conf")).unwrap()
 }
 
-fn compare(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/check")
-        .join(name);
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, found).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(found, expected, "{}", path.display());
-}
-
 #[test]
 fn findings_take_one_line_each_errors_first() {
     let (status, out, err) = check(&["report.conf"]);
     assert_eq!((status, err.as_str()), (1, ""));
-    compare("report.txt", &out);
+    insta::assert_snapshot!("report", out);
     let (findings, summary) = out.trim_end().rsplit_once('\n').unwrap();
     assert!(findings.starts_with("report.conf:15:17: error: "), "{out}");
     assert!(
@@ -67,7 +53,7 @@ fn findings_take_one_line_each_errors_first() {
 fn verbose_findings_are_drawn_with_explanations() {
     let (status, out, err) = check(&["-v", "report.conf"]);
     assert_eq!((status, err.as_str()), (1, ""));
-    compare("report-drawn.txt", &out);
+    insta::assert_snapshot!("report-drawn", out);
 }
 
 #[test]
@@ -111,7 +97,7 @@ fn differing_files_show_both_places() {
     let allow = "--allow=no-quorum,no-fencing,udpu,unencrypted,interface-loss";
     let (status, out, _) = check(&["-v", allow, &files[0], &files[1], &files[2]]);
     assert_eq!(status, 1);
-    compare("port-differs.txt", &out);
+    insta::assert_snapshot!("port-differs", out);
 }
 
 #[test]
@@ -313,7 +299,7 @@ fn fixes_need_confirmation() {
     };
     let (status, diff, _) = run(&["--fix", "--dry-run"]);
     assert_eq!(status, 1);
-    compare("report.diff", &diff);
+    insta::assert_snapshot!("diff", diff);
     let (status, out, err) = run(&["--fix"]);
     assert_eq!((status, out), (2, diff.clone()));
     assert!(err.contains("--yes"), "{err}");
@@ -444,7 +430,7 @@ fn every_rule_is_listed_and_explained() {
             "{out}"
         );
     }
-    compare("two-node.txt", &check(&["--explain", "two-node"]).1);
+    insta::assert_snapshot!("two-node", check(&["--explain", "two-node"]).1);
 }
 
 #[test]

@@ -1,12 +1,10 @@
 //! Tests `ringwright keygen`.
 
-mod support;
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use support::CommandOutput;
+use crate::support::{self, CommandOutput};
 
 fn keygen(directory: &Path, args: &[&str]) -> CommandOutput {
     support::run(

@@ -31,11 +31,13 @@ const RECORDED: &str = "tests/pcs/lines";
 const STRICTER: &str = "! ";
 
 /// A command and the change that it makes.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct Line {
     begin: &'static str,
     words: String,
     made: String,
+    /// What the program has printed. That isn't recorded for pcs.
+    said: String,
 }
 
 /// Returns the files with their lines.
@@ -58,6 +60,7 @@ fn read(path: &Path) -> Vec<Line> {
                 begin,
                 words: words.to_owned(),
                 made: String::new(),
+                said: String::new(),
             });
         } else if let Some(last) = list.last_mut() {
             last.made += line;
@@ -106,8 +109,10 @@ fn play(program: &str, lines: &[Line]) -> Vec<Line> {
                 changes
             }
         };
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         played.push(Line {
             made,
+            said: said.replace(file.to_str().unwrap(), "cib.xml"),
             ..line.clone()
         });
     }
@@ -209,7 +214,7 @@ fn commands_have_the_same_effect_as_in_pcs() {
         let other = theirs
             .iter()
             .zip(ours)
-            .filter(|(theirs, ours)| theirs != ours);
+            .filter(|(theirs, ours)| theirs.made != ours.made);
         output.extend(other.map(|(theirs, ours)| {
             let file = path.display();
             let (begin, words) = (theirs.begin, &theirs.words);
@@ -225,6 +230,11 @@ fn commands_have_the_same_effect_as_in_pcs() {
         "{}\n{count} lines differ",
         output.join("\n")
     );
+    let talkative = made.iter().flatten().filter(|it| !it.said.is_empty());
+    let said: String = talkative
+        .flat_map(|it| [it.begin, &it.words, "\n", &it.said])
+        .collect();
+    insta::assert_snapshot!("messages", said);
 }
 
 /// Records the changes made by pcs again. Fails if they differ.
@@ -239,7 +249,10 @@ fn long_recordings_match_pcs() {
             .iter()
             .map(|line| format!("{}{}\n{}", line.begin, line.words, line.made));
         std::fs::write(path, text.collect::<String>()).unwrap();
-        is_same &= before == made;
+        is_same &= before
+            .iter()
+            .zip(made)
+            .all(|(old, new)| old.made == new.made);
     }
     assert!(is_same, "see `git diff` for what has changed");
 }

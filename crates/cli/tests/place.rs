@@ -1,8 +1,4 @@
 //! Tests `ringwright place`: output, exit status, and events like those of `crm_simulate`.
-//!
-//! `REWRITE=1 cargo test -p ringwright-cli --test place` rewrites the expected texts; check the diff.
-
-mod support;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use support::CommandOutput;
+
+use crate::support::{self, CommandOutput};
 
 fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/place")
@@ -40,22 +37,17 @@ fn object(args: &[&str]) -> Value {
 fn compare(name: &str, args: &[&str]) {
     let (status, found, err) = place(args);
     assert_eq!((status, &*err), (0, ""));
-    let path = directory().join(name);
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, &found).unwrap();
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(found, expected, "{}", path.display());
+    insta::assert_snapshot!(name, found);
 }
 
 #[test]
 fn placement_after_a_lost_node() {
-    compare("lost.txt", &["--node-lost", "n1", "cluster.xml"]);
+    compare("lost", &["--node-lost", "n1", "cluster.xml"]);
 }
 
 #[test]
 fn a_stable_cluster_needs_no_actions() {
-    compare("stable.txt", &["cluster.xml"]);
+    compare("stable", &["cluster.xml"]);
     let (status, out, _) = place(&["--quiet", "cluster.xml"]);
     assert_eq!(status, 0);
     assert_eq!(
@@ -80,13 +72,13 @@ fn offline_clusters_get_a_hint() {
 
 #[test]
 fn scores_and_actions_are_explained() {
-    compare("why-ip.txt", &["--why", "ip", "cluster.xml"]);
+    compare("why-ip", &["--why", "ip", "cluster.xml"]);
     compare(
-        "why-report.txt",
+        "why-report",
         &["--node-lost", "n1", "--why", "report", "cluster.xml"],
     );
     compare(
-        "why-probes.txt",
+        "why-probes",
         &["--standby", "n2", "--why", "probes", "cluster.xml"],
     );
     let (status, out, err) = place(&["--why", "nothing", "cluster.xml"]);
@@ -325,7 +317,7 @@ fn reasons_add_up_to_the_score() {
 
 #[test]
 fn the_graph_matches_its_recording() {
-    compare("lost.dot", &["--node-lost", "n1", "--dot", "cluster.xml"]);
+    compare("graph", &["--node-lost", "n1", "--dot", "cluster.xml"]);
 }
 
 #[test]
@@ -337,7 +329,9 @@ fn graphviz_accepts_the_graph() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let text = fs::read(directory().join("lost.dot")).unwrap();
+    let text = place(&["--node-lost", "n1", "--dot", "cluster.xml"])
+        .1
+        .into_bytes();
     let mut input = dot.stdin.take().unwrap();
     input.write_all(&text).unwrap();
     drop(input);

@@ -7,5 +7,6 @@ mod config;
 mod knet;
 mod lint;
 mod properties;
+mod recorded;
 mod reload;
 mod verdicts;

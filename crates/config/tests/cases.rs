@@ -1,6 +1,4 @@
-//! Complete files, `data/NAME.conf`, with the expected findings in `data/NAME.txt`.
-//!
-//! `REWRITE=1 cargo test -p ringwright-config cases` updates the findings; review the diff.
+//! Complete files, `data/NAME.conf`, with the expected findings in `data/NAME.snap`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -56,12 +54,7 @@ fn findings(file: &Path) -> String {
 fn every_case_has_the_recorded_findings() {
     assert!(cases().len() >= 10, "the cases are there");
     for case in cases() {
-        let (found, beside) = (findings(&case), case.with_extension("txt"));
-        if std::env::var_os("REWRITE").is_some() {
-            fs::write(&beside, &found).expect("a writable folder of cases");
-        }
-        let expected = fs::read_to_string(&beside).unwrap_or_default();
-        assert_eq!(found, expected, "{}", case.display());
+        crate::recorded::compare(&case, &findings(&case));
     }
 }
 

@@ -1,9 +1,7 @@
 //! Tests every rule with the files in `data/lint/RULE`: a cluster with the fault (`fault.conf`, or `fault-a.conf`, `fault-b.conf`, … for
-//! several nodes), its findings (`fault.txt`), and a similar cluster without the fault (`clean*.conf`). `hosts` has the known names, as in
+//! several nodes), its findings (`fault.snap`), and a similar cluster without the fault (`clean*.conf`). `hosts` has the known names, as in
 //! /etc/hosts; `host` the machine and its addresses; `version` the version of corosync; `fault-a.key` the key for `fault-a.conf`, and
 //! `mode` its permission bits. `section-in-logger` has no directory: `src/store.rs` tests it.
-//!
-//! `REWRITE=1 cargo test -p ringwright-config lint` updates the findings; review the diff.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -15,6 +13,8 @@ use ringwright_config::lint::{
     Cluster, CorosyncVersion, Finding, Host, KeyFile, RULES, Rule, fix, lint, rule,
 };
 use ringwright_config::{Severity, parse};
+
+use crate::recorded::compare;
 
 fn data() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data")
@@ -120,21 +120,13 @@ fn found_by(rule: &Rule, cluster: &Cluster) -> String {
     own.map(|found| show(cluster, found)).collect()
 }
 
-fn compare(expected: &Path, found: &str) {
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(expected, found).expect("a writable folder of cases");
-    }
-    let beside = fs::read_to_string(expected).unwrap_or_default();
-    assert_eq!(found, beside, "{}", expected.display());
-}
-
 #[test]
 fn every_rule_finds_its_fault_and_nothing_else() {
     for rule in rules().filter(|rule| rule.name != "section-in-logger") {
         let folder = data().join("lint").join(rule.name);
         let found = found_by(rule, &cluster(&files(&folder, "fault")));
         assert_ne!(found, "", "{} does not find its fault", rule.name);
-        compare(&folder.join("fault.txt"), &found);
+        compare(&folder.join("fault.snap"), &found);
         let clean = found_by(rule, &cluster(&files(&folder, "clean")));
         assert_eq!(clean, "", "{} finds a fault that is not there", rule.name);
     }
@@ -166,7 +158,7 @@ fn the_reported_file_has_the_recorded_findings() {
     for name in ["report", "report-primary"] {
         let cluster = cluster(&[data().join(format!("{name}.conf"))]);
         let found: String = lint(&cluster).iter().map(|f| show(&cluster, f)).collect();
-        compare(&data().join(format!("lint/{name}.txt")), &found);
+        compare(&data().join(format!("lint/{name}.snap")), &found);
     }
 }
 
@@ -175,7 +167,7 @@ fn the_reported_files_differ_in_one_typo() {
     let files = ["report-primary.conf", "report-terciary.conf"].map(|name| data().join(name));
     let cluster = cluster(&files);
     let found: String = lint(&cluster).iter().map(|f| show(&cluster, f)).collect();
-    compare(&data().join("lint/report-both.txt"), &found);
+    compare(&data().join("lint/report-both.snap"), &found);
 }
 
 /// Every parser code must have a rule with the same name, and at least the same severity.
@@ -241,7 +233,7 @@ fn fixes_resolve_their_findings_and_nothing_else() {
             let again = Cluster::new([parse("fixed.conf", outcome.bytes.clone())]);
             assert_eq!(found_by(rule, &again), "", "{}", rule.name);
             let text = String::from_utf8(outcome.bytes).expect("text");
-            compare(&folder.join("fixed.txt"), &text);
+            compare(&folder.join("fixed.snap"), &text);
         }
         assert!(fixes > 0, "{} fixes nothing", rule.name);
     }

@@ -1,6 +1,6 @@
 //! Checks that docs/QUESTIONS.md shows the output of `ringwright explain`, and that each answer fits a terminal.
 //!
-//! `REWRITE=1 cargo test -p ringwright-lab --test questions` rewrites the answers; review the difference.
+//! `INSTA_UPDATE=always` rewrites the answers, as it does all recorded outputs.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -52,8 +52,8 @@ fn page_shows_current_answers() {
         expected += "```\n";
         lines.by_ref().find(|line| *line == "```").expect("an end");
     }
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&page, &expected).expect("the page");
+    if std::env::var_os("INSTA_UPDATE").is_some_and(|it| it == "always") {
+        return fs::write(&page, &expected).expect("the page");
     }
-    assert_eq!(text, expected, "REWRITE=1 rewrites the page");
+    assert_eq!(text, expected, "INSTA_UPDATE=always rewrites the page");
 }

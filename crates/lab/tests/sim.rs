@@ -1,6 +1,4 @@
 //! Runs `ringwright sim`, and checks its output, exit status and files.
-//!
-//! `REWRITE=1 cargo test -p ringwright-lab --test sim` rewrites the expected texts; review the difference.
 
 use std::fs;
 use std::io::Write;
@@ -56,17 +54,6 @@ fn configurations() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../config/tests/data")
 }
 
-fn compare(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/sim")
-        .join(name);
-    if std::env::var_os("REWRITE").is_some() {
-        fs::write(&path, found).expect("a writable directory");
-    }
-    let expected = fs::read_to_string(&path).unwrap_or_default();
-    assert_eq!(found, expected, "{}", path.display());
-}
-
 #[test]
 fn every_scenario_is_listed_once() {
     let table = good(&["list"]);
@@ -99,7 +86,7 @@ fn every_scenario_is_listed_once() {
 #[test]
 fn run_shows_events_and_final_state() {
     let out = good(&["run", "gap-alone", "--as", "2.4.3", "--seed", "3"]);
-    compare("gap.txt", &out);
+    insta::assert_snapshot!("gap", out);
     assert_eq!(
         out,
         good(&["run", "gap-alone", "--as", "2.4.3", "--seed", "0x3"])
@@ -108,13 +95,13 @@ fn run_shows_events_and_final_state() {
 
 #[test]
 fn master1_shows_the_split_and_what_prevents_it() {
-    compare("master1.txt", &good(&["run", "master1"]));
+    insta::assert_snapshot!("master1", good(&["run", "master1"]));
 }
 
 #[test]
 fn split_brain_is_marked_where_it_begins() {
     let out = good(&["run", "cut", "--as", "3.1.7"]);
-    compare("cut.txt", &out);
+    insta::assert_snapshot!("cut", out);
     let without = good(&["run", "cut", "--as", "3.1.7", "--without", "two_node"]);
     assert!(!without.contains('⚠'), "{without}");
 }
@@ -410,7 +397,7 @@ const SWEEP: [&str; 6] = ["sweep", "gap-alone", "--as", "2.4.3", "--seeds", "100
 
 #[test]
 fn sweep_counts_outcomes() {
-    compare("sweep.txt", &good(&SWEEP));
+    insta::assert_snapshot!("sweep", good(&SWEEP));
 }
 
 /// After the repair, all nodes are in one ring, whatever happened before.
