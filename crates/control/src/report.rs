@@ -171,7 +171,6 @@ pub struct Neighbour {
     /// True if any link works.
     pub reachable: bool,
     /// The member that forwards messages to the node, if no link works.
-    #[serde(default)]
     pub relay: Option<u32>,
     /// All links, ascending.
     pub links: Vec<Link>,
@@ -195,7 +194,6 @@ pub struct Link {
     /// Number of times the link has failed.
     pub failures: u64,
     /// True if the link is down, and the other node sends with another key, cipher or hash.
-    #[serde(default)]
     pub other_key: bool,
 }
 

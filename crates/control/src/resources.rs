@@ -12,7 +12,6 @@ pub struct Resources {
     /// True if the members agree on one state; until then, everything else is only this node's view.
     pub settled: bool,
     /// True if Pacemaker runs this cluster's resources.
-    #[serde(default)]
     pub pacemaker: bool,
     /// True if this partition may start and stop resources.
     pub quorate: bool,
@@ -37,19 +36,14 @@ pub struct Resources {
     /// Warnings about the configuration.
     pub warnings: Vec<String>,
     /// Why this partition has no quorum, and what would change that; `None` if it is quorate.
-    #[serde(default)]
     pub no_quorum: Option<String>,
     /// Configured resources that can't be run, with the reason.
-    #[serde(default)]
     pub standing: BTreeMap<String, String>,
     /// Nodes that should be fenced but aren't, with the reason.
-    #[serde(default)]
     pub unfenced: BTreeMap<String, String>,
     /// The last 100 fencings that ended while this daemon ran, oldest first.
-    #[serde(default)]
     pub fencings: Vec<PastFencing>,
     /// Why there is no plan, or which parts of it are impossible.
-    #[serde(default)]
     pub impossible: Vec<String>,
 }
 
@@ -61,7 +55,6 @@ pub struct PastFencing {
     /// Name of the member that asked the devices, or where an operator confirmed that the node is off.
     pub by: String,
     /// True if no device reported it, but an operator confirmed it.
-    #[serde(default)]
     pub confirmed: bool,
     /// The end, in seconds since 1970 by this host's clock.
     pub at: u64,
@@ -146,7 +139,6 @@ pub struct Resource {
     /// Members that report running it.
     pub nodes: Vec<String>,
     /// Lost nodes that may still be running it.
-    #[serde(default)]
     pub maybe: Vec<String>,
     /// True if its `target-role` stops it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -12,15 +12,13 @@ use super::reload_results::{collect, others};
 /// The process group for requests and answers.
 const GROUP: &str = "ringwright.keys";
 
-/// Maximum time to wait for answers. Older versions don't answer.
+/// Maximum time to wait for answers. A member that runs corosync doesn't answer.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Message {
-    #[serde(rename = "Question")]
     Request,
     /// The fingerprint of the cipher, hash and key in this node's files. `None` if it can't use them.
-    #[serde(rename = "Mark")]
     Fingerprint(Option<u32>),
 }
 

@@ -504,7 +504,7 @@ fn mismatched_parts_are_rejected() {
         .contains("implementations differ")
     );
     assert!(changed("\"ringwright\":\"", "\"ringwright\":\"9").contains("versions differ"));
-    assert!(changed("\"format\":2", "\"format\":1").contains("of this version"));
+    assert!(changed("\"format\":1", "\"format\":2").contains("of this version"));
     assert!(changed("{", "").contains("not a sweep result"));
     let short = fs::read_to_string(&two)
         .expect("a part")

@@ -20,7 +20,6 @@ pub struct NodeEntry {
     /// `nodelist.node.ring0_addr`, as displayed.
     pub address: String,
     /// Addresses of all links, the first link's first. Datagrams go there, and no resource may use any of these addresses.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub links: Vec<IpAddr>,
 }
 
@@ -74,18 +73,11 @@ pub struct Config {
     timing: Timing,
     net_mtu: usize,
     config_version: u64,
-    #[cfg_attr(feature = "snapshot", serde(default = "yes"))]
     block_unlisted: bool,
     quorum: Option<quorum::Options>,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) is_quorum_told: bool,
     resources: Option<manager::Settings>,
     reserves: bool,
-}
-
-#[cfg(feature = "snapshot")]
-fn yes() -> bool {
-    true
 }
 
 impl Config {

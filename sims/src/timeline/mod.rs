@@ -116,7 +116,7 @@ pub struct Fault {
     /// The verb, as in a script.
     pub verb: String,
     /// The action had no effect: it started a daemon that was running, or killed one that wasn't.
-    #[serde(rename = "vain", skip_serializing_if = "std::ops::Not::not", default)]
+    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub no_effect: bool,
 }
 

@@ -122,7 +122,7 @@ fn a_change_during_a_transition_is_placed_next() {
     assert_same(&c);
 }
 
-/// The stored configuration is from an older version or from Pacemaker, and would be refused now.
+/// The stored configuration is from Pacemaker, and would be refused now.
 #[test]
 fn unsupported_resources_dont_affect_others() {
     let check = "<primitive id=\"check\" class=\"nagios\" type=\"check_http\"/>";

@@ -42,7 +42,7 @@ pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
     Ok(None)
 }
 
-/// Removes other users' access to files that earlier versions left readable: they contain the passwords of fence devices.
+/// Removes other users' access to configurations that were put there by hand: they contain the passwords of fence devices.
 pub(super) fn restrict(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let ours = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("cib."));

@@ -22,7 +22,7 @@ const BAD: Style = AnsiColor::BrightRed.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
 
 /// Version of the file format; other versions can't be read.
-pub(super) const FORMAT: u32 = 2;
+pub(super) const FORMAT: u32 = 1;
 /// Maximum number of results in the table, most frequent first; the file contains all.
 const ROWS_MAX: usize = 30;
 /// Maximum number of timelines on a page, for the most frequent results.
@@ -53,7 +53,6 @@ pub(crate) struct Part {
     /// Seeds of all parts combined.
     pub(super) seeds: Range<u64>,
     /// Describes when the results were counted.
-    #[serde(rename = "look")]
     pub(super) counted_at: String,
     /// The part.
     pub(super) shard: Shard,

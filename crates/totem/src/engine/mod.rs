@@ -39,7 +39,6 @@ pub struct Engine {
     #[cfg_attr(feature = "snapshot", serde(skip))]
     now: Instant,
     ring: Ring,
-    #[cfg_attr(feature = "snapshot", serde(rename = "lanes"))]
     queues: SendQueues,
     /// Partially received messages, during synchronisation and otherwise.
     partial_sync: Reassembly,
@@ -49,7 +48,6 @@ pub struct Engine {
     version: ConfigVersion,
     quorum: Option<Votequorum>,
     /// Configuration reloaded during synchronisation, to be announced to the other members afterwards.
-    #[cfg_attr(feature = "snapshot", serde(rename = "untold"))]
     unannounced: Option<Box<Config>>,
     /// What runs on this node that needs patience, and the stance that was last sent on this ring.
     needs: BTreeSet<Cause>,

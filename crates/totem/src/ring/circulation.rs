@@ -38,7 +38,6 @@ pub(super) struct Circulation {
     /// True if the representative holds the token, or this node believes so.
     held: bool,
     /// The messages that this node resent at the previous visit.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     resent: Vec<u32>,
 }
 

@@ -83,7 +83,6 @@ pub(super) struct Context {
     pub(super) outsiders: Outsiders,
     pub(super) arrivals: Arrivals,
     pub(super) pace: Pace,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) pings: Pings,
     pub(super) stats: Stats,
     #[cfg_attr(feature = "snapshot", serde(skip))]
@@ -94,7 +93,6 @@ pub(super) struct Context {
     /// Multicasts and tokens that this node sent to itself.
     pub(super) loopback: VecDeque<Bytes>,
     /// True while a regular configuration is pending in the outputs.
-    #[cfg_attr(feature = "snapshot", serde(rename = "installation_untold"))]
     pub(super) installation_pending: bool,
     /// The last token visits, on any ring.
     pub(super) visits: Option<Visits>,
@@ -110,7 +108,6 @@ pub(super) struct Context {
     /// When this node's last pause or outage ended.
     pub(super) returned: Option<Instant>,
     /// When late decisions about other nodes were postponed, until the next decisions.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     postponed: Option<Instant>,
     random: u64,
 }

@@ -41,7 +41,6 @@ pub struct Detection {
     pub unplugged: bool,
     /// `detect_unreachable`: how long a member's host must leave pings unanswered, while another member's answers them, before the
     /// member is suspected. Pings begin when the token is overdue. Default 100 ms. Zero disables it.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub unreachable: Duration,
     /// `detect_silence`: time without a token, beyond its rest, after which the ring is declared lost, even if `token` is longer.
     /// At least 1.5 times the longest recent rotation. Default: slightly more than half of `token`, so that a process may pause

@@ -16,10 +16,8 @@ pub(super) struct Flow {
     /// Packets queued at the previous visit.
     backlog: u32,
     /// Packets that a visit may send, if more than `max_messages`.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     burst: u32,
     /// The last burst that caused losses; 0 if none has.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     ceiling: u32,
 }
 

@@ -34,7 +34,6 @@ pub(super) struct Gather {
     /// Nodes that have sent any JOIN since then.
     heard: BTreeSet<NodeId>,
     /// The nodes that each of them declared failed in its last JOIN.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     failed_by: BTreeMap<NodeId, Vec<NodeId>>,
 }
 

@@ -23,13 +23,10 @@ pub(super) struct Outsiders {
     /// Nodes that were declared failed since the last ring although they had tried to join.
     refused: BTreeSet<NodeId>,
     /// Nodes that were left out of a ring although they called, and have not been on one since.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     left_out: BTreeSet<NodeId>,
     /// Time of a node's last message from outside the ring, even if its attempts to join are ignored.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     last: BTreeMap<NodeId, Instant>,
     /// Number of pauses that a node got in a row, and the end of the last one.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pauses: BTreeMap<NodeId, (u32, Instant)>,
 }
 

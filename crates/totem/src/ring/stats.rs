@@ -41,13 +41,10 @@ pub struct Stats {
     /// Frames with values that no honest peer can send.
     pub implausible: u64,
     /// Milliseconds between two visits of the token.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub mtt_rx_token: Average,
     /// Milliseconds for which this node keeps the token.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub avg_token_workload: Average,
     /// Messages waiting when the token arrives.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub avg_backlog_calc: Average,
 }
 

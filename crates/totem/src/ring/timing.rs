@@ -124,13 +124,11 @@ pub struct Timing {
     pub(super) window_size: u32,
     pub(super) max_messages: u32,
     /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or `window_size` is configured.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) burst_max: u32,
     pub(super) miss_count_const: u32,
     pub(super) heartbeat_failures_allowed: u32,
     pub(super) max_network_delay: Duration,
     pub(super) cancel_token_hold_on_retransmit: bool,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) detection: Detection,
     pub(super) failure_detection: FailureDetection,
     /// The reason why these timers themselves ask for patience.
