@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use ringwright_placement::Diagnostic;
+use serde::{Deserialize, Serialize};
 
-use super::codec::{Reader, Writer};
 use super::document::CIB_MAX;
 use super::stored_cib::CibVersion;
 use crate::NodeId;
@@ -16,8 +16,7 @@ use crate::NodeId;
 pub const STALE: &str = "the configuration was changed meanwhile";
 
 /// A change of the shared state.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Replace the configuration.
     Replace {
@@ -128,53 +127,3 @@ impl fmt::Display for ChangeError {
 }
 
 impl core::error::Error for ChangeError {}
-
-impl Change {
-    pub(super) fn encode(&self, w: &mut Writer) {
-        match self {
-            Self::Replace { text, base } => {
-                w.u8(0);
-                w.text(text);
-                w.option(*base, |w, (admin_epoch, epoch)| {
-                    w.u64(admin_epoch);
-                    w.u64(epoch);
-                });
-            }
-            Self::Cleanup { resource, node } => {
-                w.u8(1);
-                w.option(resource.as_deref(), Writer::text);
-                w.option(node.as_deref(), Writer::text);
-            }
-            Self::Attribute { node, name, value } => {
-                w.u8(2);
-                w.text(node);
-                w.text(name);
-                w.option(value.as_deref(), Writer::text);
-            }
-            Self::ConfirmFenced { node } => {
-                w.u8(3);
-                w.text(node);
-            }
-        }
-    }
-
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        Some(match r.u8()? {
-            0 => Self::Replace {
-                text: r.text()?.into(),
-                base: r.option(|r| Some((r.u64()?, r.u64()?)))?,
-            },
-            1 => Self::Cleanup {
-                resource: r.option(Reader::text)?,
-                node: r.option(Reader::text)?,
-            },
-            2 => Self::Attribute {
-                node: r.text()?,
-                name: r.text()?,
-                value: r.option(Reader::text)?,
-            },
-            3 => Self::ConfirmFenced { node: r.text()? },
-            _ => return None,
-        })
-    }
-}

@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use ringwright_placement::cib::{Cib, Constraint, NodeState, NvSet, Primitive, Resource, Status};
 use ringwright_placement::{Attrs, Cause, Options, place};
+use serde::{Deserialize, Serialize};
 
 use super::intent::is_wanted;
 use super::options::{duration, parse_bool};
@@ -17,8 +18,7 @@ use crate::NodeId;
 use crate::resource::{Agent, FenceOperation, Fencing};
 
 /// An enabled fence device.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Device {
     /// Id of its resource.
     pub id: String,
@@ -96,13 +96,11 @@ impl Device {
 pub type FenceLevels = Vec<Vec<Device>>;
 
 /// Plan for fencing a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Plan {
     /// The member that asks the devices.
     pub by: NodeId,
     /// The levels to try, in this order.
-    #[cfg_attr(feature = "snapshot", serde(rename = "ways"))]
     pub levels: FenceLevels,
     /// Delay before the node is fenced, in addition to the devices' own delays.
     pub head_start: Duration,

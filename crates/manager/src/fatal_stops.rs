@@ -6,7 +6,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::codec::{Reader, Writer};
+use serde::{Deserialize, Serialize};
+
 use super::primitive::base_id;
 
 /// Maximum number of nodes fenced for failed stops.
@@ -15,8 +16,7 @@ const FENCINGS_MAX: usize = 2;
 const MEMORY: u64 = 3600;
 
 /// One of these fencings, with the agreed time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Fencing {
     at: u64,
     node: String,
@@ -24,8 +24,7 @@ struct Fencing {
 }
 
 /// These fencings, oldest first.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FatalStops(Vec<Fencing>);
 
 impl FatalStops {
@@ -75,26 +74,6 @@ impl FatalStops {
             )
         })
     }
-
-    pub(super) fn encode(&self, w: &mut Writer) {
-        w.len(self.0.len());
-        for Fencing { at, node, resource } in &self.0 {
-            w.u64(*at);
-            w.text(node);
-            w.text(resource);
-        }
-    }
-
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let fencing = |r: &mut Reader<'_>| {
-            Some(Fencing {
-                at: r.u64()?,
-                node: r.text()?,
-                resource: r.text()?,
-            })
-        };
-        Some(Self(r.list(fencing)?))
-    }
 }
 
 #[cfg(test)]
@@ -116,10 +95,6 @@ mod tests {
             warning.contains("n2 and n3 were fenced because db and ip and web"),
             "{warning}"
         );
-        let mut w = Writer::default();
-        stops.encode(&mut w);
-        let read = FatalStops::decode(&mut Reader::new(&w.finish()));
-        assert_eq!(read.as_ref(), Some(&stops));
         stops.forget(Some("db:0"));
         assert!(stops.is_spent());
         stops.forget(Some("ip"));

@@ -4,14 +4,15 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use serde::{Deserialize, Serialize};
+
 use super::device::Plan;
 use super::io::AbandonReason;
 use crate::resource::{Action, FenceOperation, Operation};
 use crate::{Instant, NodeId};
 
 /// The work of a step.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Work {
     /// Synchronises other steps; there is nothing to do.
     Point(String),
@@ -61,8 +62,7 @@ pub enum Work {
 }
 
 /// A step, and the steps that must be done before it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
     /// Number in the graph.
     pub id: u32,
@@ -110,8 +110,7 @@ pub struct Graph {
 }
 
 /// Progress of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
     /// Waiting for other steps.
     Waiting,
@@ -124,8 +123,7 @@ pub enum Progress {
 }
 
 /// Limits on concurrent actions: Pacemaker's `batch-limit`, `node-action-limit` and `migration-limit`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
     /// Actions on all nodes together; `None` for no limit.
     pub all: Option<usize>,
@@ -136,8 +134,7 @@ pub struct Limits {
 }
 
 /// A graph that is being carried out.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Transition {
     number: u32,
     steps: BTreeMap<u32, (Step, Progress)>,
@@ -307,8 +304,7 @@ impl Transition {
 }
 
 /// Steps that share the same limits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Lane {
     /// Steps without an agent's action or fencing.
     Free,
@@ -333,8 +329,7 @@ impl Lane {
 }
 
 /// Numbers of running steps.
-#[derive(Clone, Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Load {
     all: usize,
     nodes: BTreeMap<NodeId, usize>,

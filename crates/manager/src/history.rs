@@ -9,8 +9,8 @@ use core::cell::OnceCell;
 
 use ringwright_placement::cib::{HistoryEntry, HistoryResource};
 use ringwright_placement::shared_text;
+use serde::{Deserialize, Serialize};
 
-use super::codec::{Reader, Writer};
 use crate::resource::{Agent, ExitCode, Operation, Outcome};
 
 /// Written where Pacemaker has the id of the controller that made a transition: here, all members make it.
@@ -20,8 +20,7 @@ pub(super) const CONTROLLER: &str = "72696e67-7772-6967-6874-000000000000";
 pub(super) const DIGEST: &str = "op-digest";
 
 /// The outcome of one operation.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Increases with every operation on the node, which gives their order.
     pub call: u32,
@@ -87,37 +86,6 @@ impl Record {
         format!("{}_{}", self.operation, self.interval_ms)
     }
 
-    fn encode(&self, w: &mut Writer) {
-        w.u32(self.call);
-        w.text(self.operation.name());
-        w.u32(self.interval_ms);
-        w.u8(self.status);
-        w.u8(self.code);
-        w.u8(self.expected);
-        w.u32(self.transition.0);
-        w.u32(self.transition.1);
-        w.u64(self.changed);
-        w.u32(self.took_ms);
-        w.text(&self.reason);
-        encode_map(&self.digests, w);
-    }
-
-    fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            call: r.u32()?,
-            operation: r.text()?.parse().ok()?,
-            interval_ms: r.u32()?,
-            status: r.u8()?,
-            code: r.u8()?,
-            expected: r.u8()?,
-            transition: (r.u32()?, r.u32()?),
-            changed: r.u64()?,
-            took_ms: r.u32()?,
-            reason: r.text()?,
-            digests: decode_map(r)?,
-        })
-    }
-
     fn entry(&self, resource: &str, slot: &str) -> HistoryEntry {
         let (transition, step) = self.transition;
         let mut entry = HistoryEntry {
@@ -155,13 +123,12 @@ impl Record {
 }
 
 /// History of a resource on a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     /// The resource's agent.
     pub agent: Agent,
     records: BTreeMap<String, Record>,
-    #[cfg_attr(feature = "snapshot", serde(skip))]
+    #[serde(skip)]
     derived: Derived,
 }
 
@@ -308,25 +275,6 @@ impl History {
         cached.get_or_init(|| last().is_some()).then(last).flatten()
     }
 
-    pub(super) fn encode(&self, w: &mut Writer) {
-        w.text(&self.agent.to_string());
-        w.len(self.records.len());
-        for (slot, record) in &self.records {
-            w.text(slot);
-            record.encode(w);
-        }
-    }
-
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let agent = r.text()?.parse().ok()?;
-        let records = r.list(|r| Some((r.text()?, Record::decode(r)?)))?;
-        Some(Self {
-            agent,
-            records: records.into_iter().collect(),
-            derived: Derived::default(),
-        })
-    }
-
     /// Returns the history as in a CIB. `id` is the resource's, always the same one.
     pub(super) fn resource(&self, id: &str) -> Arc<HistoryResource> {
         let convert = || Arc::new(self.convert(id));
@@ -348,27 +296,6 @@ impl History {
             ..HistoryResource::default()
         }
     }
-}
-
-pub(super) fn encode_record(record: &Record, w: &mut Writer) {
-    record.encode(w);
-}
-
-pub(super) fn decode_record(r: &mut Reader<'_>) -> Option<Record> {
-    Record::decode(r)
-}
-
-pub(super) fn encode_map(map: &BTreeMap<String, String>, w: &mut Writer) {
-    w.len(map.len());
-    for (name, value) in map {
-        w.text(name);
-        w.text(value);
-    }
-}
-
-pub(super) fn decode_map(r: &mut Reader<'_>) -> Option<BTreeMap<String, String>> {
-    let pairs = r.list(|r| Some((r.text()?, r.text()?)))?;
-    Some(pairs.into_iter().collect())
 }
 
 #[cfg(test)]
@@ -487,16 +414,5 @@ pub(super) mod tests {
         for (status, code) in [(0, 3), (0, 4), (0, 5), (0, 6), (3, 3), (4, 1), (7, 5)] {
             assert_eq!(after_stop(status, code), Some(false), "{status} {code}");
         }
-    }
-
-    #[test]
-    fn history_round_trips() {
-        let history = after(&[record(2, Operation::Start, 0)]);
-        let mut w = Writer::default();
-        history.encode(&mut w);
-        assert_eq!(
-            History::decode(&mut Reader::new(&w.finish())),
-            Some(history)
-        );
     }
 }

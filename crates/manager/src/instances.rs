@@ -3,12 +3,13 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
+use serde::{Deserialize, Serialize};
+
 use crate::resource::{Action, Agent, Operation, Outcome};
 
 /// Agents and parameters of running resources. After a change of the configuration, a stop needs the old ones:
 /// the old pid file, the old address. Pacemaker does the same.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Instances {
     started: BTreeMap<String, (Agent, BTreeMap<String, String>)>,
 }

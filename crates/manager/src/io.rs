@@ -6,6 +6,8 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::change::{Change, ChangeError};
 use super::stored_cib::{CibVersion, ConfigMark, StoredCib};
 use super::ticket::Ticket;
@@ -13,16 +15,12 @@ use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, 
 use crate::{Instant, NodeId};
 
 /// Settings passed to the resource manager at startup.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     pub(crate) base: Option<StoredCib>,
     pub(crate) unix_at_zero: u64,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) exact_leases: bool,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) secret: [u64; 2],
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(crate) jobs: u32,
 }
 
@@ -66,8 +64,7 @@ impl Settings {
 }
 
 /// Events and requests concerning resources.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     /// An executor answered [`Output::Act`].
     Done {
@@ -293,8 +290,7 @@ pub enum Event {
 }
 
 /// Reason why a transition isn't completed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AbandonReason {
     /// The shared state was changed.
     Change,

@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
 use ringwright_totem::ring::timing::Timing;
+use serde::{Deserialize, Serialize};
 
 use super::lengths::{GRAIN, Lengths, RENEWALS};
 use crate::resource::AttemptId;
@@ -29,8 +30,7 @@ pub fn wait_of(lease: Duration) -> Duration {
     lease + lease * 21 / 1000 + GRAIN
 }
 
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Held {
     /// `None` before the first renewal of a resource that was found here.
     until: Option<Instant>,
@@ -55,8 +55,7 @@ impl Held {
 }
 
 /// This node's ring and leases, and when the leases of absent nodes end.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Leases {
     start: Instant,
     /// Minimum wait for a node that hasn't reported its lease.

@@ -7,6 +7,7 @@ use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use ringwright_totem::ring::{Conditions, Visits};
+use serde::{Deserialize, Serialize};
 
 use super::lease::wait_of;
 use super::lengths::Lengths;
@@ -15,8 +16,7 @@ use super::{Manager, base_id, options};
 use crate::{Instant, NodeId};
 
 /// The length of this node's default leases, and what the members know of it.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct LeaseLength {
     pub(super) lengths: Lengths,
     pub(super) conditions: Conditions,

@@ -4,6 +4,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::change::ChangeError;
 use super::io::Event;
 use super::message::Message;
@@ -19,18 +21,14 @@ const LEFT: Duration = Duration::from_secs(2);
 const HANDOVER: Duration = Duration::from_secs(10);
 
 /// A departure in progress.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Leaving {
     since: Instant,
     /// Resources that this node held at the start.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     held: Vec<String>,
     /// The reason why this node can't leave yet was reported.
-    #[cfg_attr(feature = "snapshot", serde(rename = "told"))]
     reported: bool,
     /// This node leaves the ring, and no more changes are accepted.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     gone: bool,
 }
 

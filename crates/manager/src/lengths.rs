@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
+use serde::{Deserialize, Serialize};
 
 /// The cluster option that sets the lease of addresses: a duration, `true` (the default) or `false`.
 pub(super) const LEASE: &str = "ringwright-lease";
@@ -30,8 +31,7 @@ const DELAYS_VOUCHED: u32 = 4;
 const DELAYS_UNVOUCHED: u32 = 20;
 
 /// The lengths that follow from the timers.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Lengths {
     /// In a fast ring whose members vouch for each other, a lease only covers the time without a ring: suspects' time to answer and
     /// three lost JOINs. `None` if a dead host isn't noticed early, or the lease wouldn't be shorter.

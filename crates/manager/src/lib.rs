@@ -86,6 +86,7 @@ use ringwright_placement::cib::Cib;
 use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::wire::service::cpg::GroupName;
 use ringwright_totem::{Instant, NodeId, RingId};
+use serde::{Deserialize, Serialize};
 
 pub use change::{Change, ChangeError, STALE};
 pub use device::{Device, FenceLevels, Plan as FencePlan};
@@ -142,15 +143,13 @@ pub(crate) struct Situation<'a> {
 }
 
 /// A change that a caller is waiting for.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct Asked {
     change: Change,
     progress: AskedProgress,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum AskedProgress {
     /// Waiting for the ring to accept it.
     Queued,
@@ -167,19 +166,16 @@ enum AskedProgress {
 }
 
 /// A node's resource manager.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub struct Manager {
     me: NodeId,
     unix_at_zero: u64,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     started: Instant,
     now: Instant,
     lease_length: LeaseLength,
     vouching: Vouching,
     /// Time that corosync takes to declare a lost node failed. A node that is back by then isn't fenced.
     late: Duration,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     tickets: tickets::Tickets,
     /// Addresses in the nodelist, with their nodes' names.
     hosts: BTreeMap<IpAddr, String>,
@@ -187,7 +183,6 @@ pub struct Manager {
     listed: BTreeMap<NodeId, String>,
     ring: RingId,
     /// When the ring was installed. While this node is alone, when its first singleton ring was.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     ring_since: Instant,
     ring_members: Vec<NodeId>,
     synchronised: bool,
@@ -195,14 +190,11 @@ pub struct Manager {
     suspended: BTreeSet<String>,
     quorate: bool,
     /// Nodes that joined with this ring. One that isn't in the group may know other holders of resources.
-    #[cfg_attr(feature = "snapshot", serde(rename = "strangers"))]
     joined: Vec<NodeId>,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     newcomers: Newcomers,
     parts: Parts,
     shared: SharedState,
     /// Ring of the last quorate membership in which this process settled.
-    #[cfg_attr(feature = "snapshot", serde(rename = "line"))]
     last_quorate_ring: u64,
     view: Option<View>,
     transition: Option<Transition>,
@@ -219,9 +211,7 @@ pub struct Manager {
     /// Fencings by target.
     fencing: BTreeMap<NodeId, fencing::Fence>,
     /// Since when each node has been off the ring.
-    #[cfg_attr(feature = "snapshot", serde(default, rename = "unwelcome"))]
     lost_since: BTreeMap<NodeId, Instant>,
-    #[cfg_attr(feature = "snapshot", serde(default))]
     fence_notes: fencing::Notes,
     /// Time of the next attempt to fence nodes that couldn't be fenced.
     retry_at: Option<Instant>,
@@ -234,30 +224,25 @@ pub struct Manager {
     /// The lease option of the last configuration that was stored everywhere.
     lease_before: Option<LeaseOption>,
     /// Cleanups that wait for the end of a transition with a start.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     postponed: Vec<Change>,
     asked: BTreeMap<u64, Asked>,
     /// The last configuration passed to the store, and the last one it has stored.
     storing: ConfigMark,
     /// When that began.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     storing_since: Instant,
     durable: ConfigMark,
     leaving: Option<Leaving>,
-    #[cfg_attr(feature = "snapshot", serde(rename = "told_waits"))]
     reported_waits: BTreeSet<String>,
-    #[cfg_attr(feature = "snapshot", serde(rename = "told_overdue"))]
     reported_overdue: BTreeSet<(u32, u32)>,
     /// Messages for the ring. The last part of a change comes with the change's id.
     outbox: VecDeque<(Bytes, Option<u64>)>,
     outbox_bytes: usize,
-    #[cfg_attr(feature = "snapshot", serde(skip))]
+    #[serde(skip)]
     outputs: VecDeque<Output>,
 }
 
 /// The lease option of an earlier configuration.
-#[derive(Clone, Copy, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct LeaseOption {
     lease: Option<Duration>,
     /// The option isn't set.

@@ -5,6 +5,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::history::Record;
 use super::instances::Instances;
 use super::message::InFlight;
@@ -24,8 +26,7 @@ const REPEATED_MAX: usize = 64;
 const PAUSED: Duration = Duration::from_secs(1);
 
 /// An action on this node.
-#[derive(Clone, Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Job {
     /// The transition step it belongs to; `None` for a repetition.
     pub(super) step: Option<(u32, u32)>,
@@ -64,16 +65,14 @@ impl Job {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Key {
     resource: String,
     operation: Operation,
     interval_ms: u32,
 }
 
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct Running {
     job: Job,
     since: Instant,
@@ -81,21 +80,18 @@ struct Running {
 }
 
 /// A recurring operation.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct RecurringOp {
     job: Job,
     /// The transition step that started it.
     transition: (u32, u32),
     due: Instant,
     /// The last result that was reported.
-    #[cfg_attr(feature = "snapshot", serde(rename = "told"))]
     last_reported: Option<MonitorResult>,
 }
 
 /// Result of a recurring operation. It is reported if it differs from the last one.
-#[derive(Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct MonitorResult {
     status: u8,
     code: u8,
@@ -124,8 +120,7 @@ pub(super) enum Gate {
 }
 
 /// This node's actions.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Local {
     /// Number of repetitions that may start within [`STARTUP`]; 0 for no limit.
     jobs: usize,

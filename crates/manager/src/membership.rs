@@ -10,11 +10,11 @@ use bytes::Bytes;
 use ringwright_totem::group;
 use ringwright_totem::ring::{Configuration, Ring};
 use ringwright_totem::wire::service::cpg::Reason;
+use serde::{Deserialize, Serialize};
 
 use super::change::ChangeError;
-use super::codec::Reader;
 use super::io::Event;
-use super::message::{FEATURE, FEATURE_MIN, GROUP, Hello, InFlight, Message, PID, ViewId};
+use super::message::{FEATURE, GROUP, Hello, InFlight, Message, PID, ViewId};
 use super::shared::SharedState;
 use super::status::{NodeStatus, Presence};
 use super::stored_cib::CibVersion;
@@ -25,8 +25,7 @@ use crate::{Instant, NodeId};
 const LATE_MAX: usize = 1 << 16;
 
 /// A membership of the group, and what its members have reported in it.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct View {
     pub(super) id: ViewId,
     /// True if this member has introduced itself.
@@ -42,7 +41,6 @@ pub(super) struct View {
     /// Actions that were running when a member introduced itself, by attempt.
     pub(super) in_flight: BTreeMap<(NodeId, u64), InFlight>,
     /// Consecutive transitions abandoned because of attributes.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) disturbed: u32,
 }
 
@@ -416,7 +414,6 @@ impl Manager {
                 self.stop_all();
                 "it runs a newer, incompatible version"
             }
-            Some(feature) if feature < FEATURE_MIN => "it runs an older, incompatible version",
             _ => "it is malformed",
         };
         self.event(Event::Dropped { from, why });
@@ -491,7 +488,7 @@ impl Manager {
     }
 
     fn adopt(&mut self, owner: NodeId, state: &[u8]) {
-        let Some(shared) = SharedState::decode(&mut Reader::new(state)) else {
+        let Some(shared) = SharedState::decode(state) else {
             let why = "its state is malformed";
             self.event(Event::Dropped { from: owner, why });
             return;

@@ -6,19 +6,18 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::change::Change;
-use super::codec::{Reader, Writer};
-use super::report::{Report, decode_step, encode_step};
+use super::codec;
+use super::report::Report;
 use super::status::NodeStatus;
 use super::ticket::Ticket;
 use crate::resource::Operation;
 use crate::{NodeId, RingId};
 
 /// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 7;
-/// The oldest version that this one can work with: earlier ones don't say which installation they belong to.
-pub(super) const FEATURE_MIN: u32 = 7;
+pub const FEATURE: u32 = 1;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -33,8 +32,7 @@ const MORE: u8 = 1;
 const WHOLE_MAX: usize = 64 << 20;
 
 /// A membership of the group, as seen by one of its members. Messages from another membership are ignored.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct ViewId {
     pub(super) ring: RingId,
     /// Ascending.
@@ -45,8 +43,7 @@ pub(super) struct ViewId {
 pub(super) type InFlight = Option<(String, Operation)>;
 
 /// What a node says about its default leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct LeaseTerms {
     /// None will be longer than this.
     pub(super) limit: Duration,
@@ -55,8 +52,7 @@ pub(super) struct LeaseTerms {
 }
 
 /// A member's introduction to a new membership.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) view: ViewId,
     /// Used to order the members' states.
@@ -64,7 +60,6 @@ pub(super) struct Hello {
     pub(super) term: u64,
     pub(super) version: [u64; 3],
     /// Ring of the member's last quorate membership; 0 after a restart.
-    #[cfg_attr(feature = "snapshot", serde(rename = "line"))]
     pub(super) last_quorate_ring: u64,
     pub(super) base_digest: u64,
     /// Digest of the whole state. Members with the same digest don't need a snapshot.
@@ -89,8 +84,7 @@ pub(super) struct Hello {
     pub(super) promises: Vec<(NodeId, Duration)>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     Hello(Hello),
     /// The newest state, sent by the member that has it.
@@ -142,236 +136,25 @@ pub(super) enum Message {
         now: u64,
     },
     /// Plan now: running actions no longer delay it.
-    #[cfg_attr(feature = "snapshot", serde(rename = "GoOn"))]
     Proceed,
     /// The ticket that revokes the sender's leases from now on, if any.
     Ticket(Option<Ticket>),
 }
 
-impl ViewId {
-    fn encode(&self, w: &mut Writer) {
-        w.u32(self.ring.rep.0);
-        w.u64(self.ring.seq);
-        w.len(self.members.len());
-        self.members.iter().for_each(|node| w.u32(node.0));
-    }
-
-    fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            ring: RingId::new(NodeId(r.u32()?), r.u64()?),
-            members: r.list(|r| r.u32().map(NodeId))?,
-        })
-    }
-}
-
-impl LeaseTerms {
-    fn encode(self, w: &mut Writer) {
-        w.millis(self.limit);
-        w.option(self.promise, Writer::millis);
-    }
-
-    fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            limit: r.millis()?,
-            promise: r.option(Reader::millis)?,
-        })
-    }
-}
-
-impl Hello {
-    fn encode(&self, w: &mut Writer) {
-        // The version always comes first, so that a receiver that can't decode the rest knows why.
-        w.u32(self.own.feature);
-        self.view.encode(w);
-        w.u64(self.history);
-        w.u64(self.term);
-        self.version.iter().for_each(|part| w.u64(*part));
-        w.u64(self.last_quorate_ring);
-        w.u64(self.base_digest);
-        w.u64(self.digest);
-        w.bool(self.quorate);
-        w.bool(self.blind);
-        w.u64(self.now);
-        self.lease.encode(w);
-        w.millis(self.lease_min);
-        self.own.encode(w);
-        w.len(self.in_flight.len());
-        for (attempt, begun) in &self.in_flight {
-            w.u64(*attempt);
-            w.option(begun.as_ref(), |w, (resource, operation)| {
-                w.text(resource);
-                w.text(operation.name());
-            });
-        }
-        w.u32(self.jobs);
-        w.len(self.listed.len());
-        for (node, name) in &self.listed {
-            w.u32(node.0);
-            w.text(name);
-        }
-        w.len(self.promises.len());
-        for (node, ago) in &self.promises {
-            w.u32(node.0);
-            w.millis(*ago);
-        }
-    }
-
-    fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        r.u32().filter(|feature| *feature >= FEATURE_MIN)?;
-        Some(Self {
-            view: ViewId::decode(r)?,
-            history: r.u64()?,
-            term: r.u64()?,
-            version: [r.u64()?, r.u64()?, r.u64()?],
-            last_quorate_ring: r.u64()?,
-            base_digest: r.u64()?,
-            digest: r.u64()?,
-            quorate: r.bool()?,
-            blind: r.bool()?,
-            now: r.u64()?,
-            lease: LeaseTerms::decode(r)?,
-            lease_min: r.millis()?,
-            own: NodeStatus::decode(r)?,
-            in_flight: r
-                .list(|r| {
-                    let attempt = r.u64()?;
-                    Some((
-                        attempt,
-                        r.option(|r| Some((r.text()?, r.text()?.parse().ok()?)))?,
-                    ))
-                })?
-                .into_iter()
-                .collect(),
-            jobs: r.u32()?,
-            listed: r
-                .list(|r| Some((NodeId(r.u32()?), r.text()?)))?
-                .into_iter()
-                .collect(),
-            promises: r.list(|r| Some((NodeId(r.u32()?), r.millis()?)))?,
-        })
-    }
-}
-
 impl Message {
+    /// The version comes first, so that a receiver that can't decode the rest knows why.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut w = Writer::default();
-        match self {
-            Self::Hello(hello) => hello.encode(w.tag(0)),
-            Self::Snapshot { view, state } => {
-                w.u8(1);
-                view.encode(&mut w);
-                w.bytes(state);
-            }
-            Self::Quorate(quorate) => {
-                w.u8(2);
-                w.bool(*quorate);
-            }
-            Self::Change { id, change } => {
-                w.u8(3);
-                w.u64(*id);
-                change.encode(&mut w);
-            }
-            Self::Stored { term, version } => {
-                w.u8(4);
-                w.u64(*term);
-                w.u64(version.0);
-                w.u64(version.1);
-            }
-            Self::Report(report) => report.encode(w.tag(5)),
-            Self::Overdue { step } => {
-                w.u8(6);
-                w.u32(step.0);
-                w.u32(step.1);
-            }
-            Self::Fenced {
-                step,
-                target,
-                failure,
-                attempt,
-                nobody,
-            } => {
-                w.u8(7);
-                encode_step(*step, &mut w);
-                w.u32(target.0);
-                w.option(failure.as_deref(), Writer::text);
-                w.u64(*attempt);
-                w.bool(*nobody);
-            }
-            Self::Tick { now } => {
-                w.u8(8);
-                w.u64(*now);
-            }
-            Self::Proceed => w.u8(9),
-            Self::FenceFailed { target, why } => {
-                w.u8(10);
-                w.u32(target.0);
-                w.text(why);
-            }
-            Self::Supplies { target, off } => {
-                w.u8(11);
-                w.u32(target.0);
-                w.texts(off);
-            }
-            Self::Ticket(ticket) => {
-                w.u8(12);
-                w.option(ticket.as_ref(), |w, ticket| ticket.encode(w));
-            }
-            Self::Lease(terms) => terms.encode(w.tag(13)),
-        }
-        w.finish()
+        codec::encode(&(FEATURE, self))
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut r = Reader::new(bytes);
-        let r = &mut r;
-        let message = match r.u8()? {
-            0 => Self::Hello(Hello::decode(r)?),
-            1 => Self::Snapshot {
-                view: ViewId::decode(r)?,
-                state: Bytes::copy_from_slice(r.bytes()?),
-            },
-            2 => Self::Quorate(r.bool()?),
-            3 => Self::Change {
-                id: r.u64()?,
-                change: Change::decode(r)?,
-            },
-            4 => Self::Stored {
-                term: r.u64()?,
-                version: (r.u64()?, r.u64()?),
-            },
-            5 => Self::Report(Report::decode(r)?),
-            6 => Self::Overdue {
-                step: (r.u32()?, r.u32()?),
-            },
-            7 => Self::Fenced {
-                step: decode_step(r)?,
-                target: NodeId(r.u32()?),
-                failure: r.option(Reader::text)?,
-                attempt: r.u64()?,
-                nobody: r.bool()?,
-            },
-            8 => Self::Tick { now: r.u64()? },
-            9 => Self::Proceed,
-            10 => Self::FenceFailed {
-                target: NodeId(r.u32()?),
-                why: r.text()?,
-            },
-            11 => Self::Supplies {
-                target: NodeId(r.u32()?),
-                off: r.list(Reader::text)?,
-            },
-            12 => Self::Ticket(r.option(Ticket::decode)?),
-            13 => Self::Lease(LeaseTerms::decode(r)?),
-            _ => return None,
-        };
-        // Anything appended by a newer version is ignored.
-        Some(message)
+        codec::decode::<(u32, Self)>(bytes).map(|(_, message)| message)
     }
 
     /// Returns the feature version of a hello, even if the rest is unreadable.
     pub(super) fn feature_of_hello(bytes: &[u8]) -> Option<u32> {
-        let mut r = Reader::new(bytes);
-        (r.u8()? == 0).then(|| r.u32()).flatten()
+        let (feature, variant): (u32, u32) = codec::decode(bytes)?;
+        (variant == 0).then_some(feature)
     }
 
     /// Splits the message for the ring. The first byte of each part holds the flags `FIRST` and `MORE`.
@@ -391,8 +174,7 @@ impl Message {
 }
 
 /// Partially received messages.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Parts(BTreeMap<NodeId, Vec<u8>>);
 
 impl Parts {
@@ -525,6 +307,28 @@ mod tests {
                 );
             }
         }
+    }
+
+    /// If these bytes change, members of the last release no longer understand this one.
+    #[test]
+    fn messages_have_the_recorded_bytes() {
+        let lines = messages()
+            .into_iter()
+            .map(|it| alloc::format!("{:x}\n", Bytes::from(it.encode())));
+        insta::assert_snapshot!(lines.collect::<String>());
+        let hello = messages()[1].encode();
+        assert_eq!(Message::feature_of_hello(&hello[..2]), Some(FEATURE));
+        assert_eq!(Message::feature_of_hello(&messages()[0].encode()), None);
+    }
+
+    #[test]
+    fn a_report_cannot_name_an_agent_outside_the_agents_directory() {
+        let decoded = |name: &str| codec::decode::<Agent>(&codec::encode(&name));
+        assert_eq!(
+            decoded("ocf:heartbeat:Dummy"),
+            Some(Agent::ocf("heartbeat", "Dummy"))
+        );
+        assert_eq!(decoded("ocf:..:Dummy"), None);
     }
 
     #[test]

@@ -9,6 +9,8 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::{Instant, NodeId};
 
 /// A manager joins at its node's next visit of the token. After this time and so many delays of the ring, the node counts as one
@@ -17,9 +19,7 @@ const WAIT: Duration = Duration::from_secs(1);
 const DELAYS: u32 = 4;
 
 /// Nodes that have joined the ring, but not the group.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-#[cfg_attr(feature = "snapshot", serde(default))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Newcomers {
     nodes: BTreeSet<NodeId>,
     /// The end of the wait for them.

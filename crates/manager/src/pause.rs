@@ -4,6 +4,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use crate::Instant;
 
 /// A failure within this time after the previous one and its pause counts as consecutive.
@@ -20,12 +22,10 @@ pub(super) fn backoff(first: Duration, most: Duration, failures: u32) -> Duratio
 }
 
 /// Consecutive failures of each resource that failed recently.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Streaks(BTreeMap<String, Streak>);
 
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct Streak {
     count: u32,
     last: Instant,

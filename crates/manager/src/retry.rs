@@ -9,6 +9,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::message::Message;
 use super::pause::backoff;
 use super::{Change, Manager, intent};
@@ -24,8 +26,7 @@ const LATE_MAX: u32 = 5;
 /// Id of a change that no caller waits for.
 pub(super) const NO_CALLER: u64 = u64::MAX;
 
-#[derive(Clone, Copy, Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct RetryState {
     /// Consecutive starts that came too late.
     late: u32,
@@ -44,8 +45,7 @@ impl RetryState {
 }
 
 /// Late starts and failures of this node's resources.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Retries(BTreeMap<String, RetryState>);
 
 impl Retries {

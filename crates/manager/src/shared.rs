@@ -6,11 +6,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_placement::cib::{Cib, Node};
+use serde::{Deserialize, Serialize};
 
 use super::change::{Change, ChangeError};
-use super::codec::{Reader, Writer, fnv};
+use super::codec::{self, fnv};
 use super::fatal_stops::FatalStops;
-use super::history::{History, Record, decode_map, encode_map};
+use super::history::{History, Record};
 use super::options;
 use super::primitive::base_id;
 use super::report::Report;
@@ -20,8 +21,7 @@ use crate::NodeId;
 use crate::resource::Operation;
 
 /// The state shared by all members of a settled membership.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SharedState {
     /// The configuration.
     pub base: StoredCib,
@@ -57,72 +57,63 @@ impl SharedState {
         fnv(&self.encode())
     }
 
+    /// Returns what the members share. Unseen and unfenced nodes are determined again for each membership.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut w = Writer::default();
-        let CibVersion {
-            admin_epoch,
-            epoch,
-            num_updates,
-        } = self.base.version();
-        w.u64(self.base.history());
-        w.u64(self.base.term());
-        w.u64(admin_epoch);
-        w.u64(epoch);
-        w.u64(num_updates);
-        w.text(self.base.text());
-        // Unseen nodes are determined again for each membership.
-        let seen = self.nodes.iter();
-        let seen = seen.filter(|(_, node)| node.presence != Presence::Unseen);
-        w.len(seen.clone().count());
-        for (id, node) in seen {
-            w.u32(id.0);
-            node.encode(&mut w);
-        }
-        self.possible_holders.encode(&mut w);
-        w.millis(self.lease);
-        w.millis(self.lease_min);
-        w.u64(self.now);
-        w.u32(self.transition);
-        encode_map(&self.legacy, &mut w);
-        self.fatal_stops.encode(&mut w);
-        w.texts(&self.ran);
-        w.len(self.supplies.len());
-        for (target, (by, off)) in &self.supplies {
-            w.u32(target.0);
-            w.u32(by.0);
-            w.texts(off);
-        }
-        w.finish()
+        let Self {
+            base,
+            nodes,
+            possible_holders,
+            lease,
+            lease_min,
+            now,
+            transition,
+            legacy,
+            fatal_stops,
+            ran,
+            supplies,
+            unfenced: _,
+        } = self;
+        let base = (base.history(), base.term(), base.version(), base.text());
+        let nodes: Vec<_> = nodes
+            .iter()
+            .filter(|(_, node)| node.presence != Presence::Unseen)
+            .collect();
+        let leases = (possible_holders, lease, lease_min, legacy);
+        codec::encode(&(
+            base,
+            nodes,
+            leases,
+            now,
+            transition,
+            fatal_stops,
+            ran,
+            supplies,
+        ))
     }
 
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let (history, term) = (r.u64()?, r.u64()?);
-        let version = CibVersion {
-            admin_epoch: r.u64()?,
-            epoch: r.u64()?,
-            num_updates: r.u64()?,
-        };
-        let base = StoredCib::parse("cib.xml", &r.text()?).ok()?;
-        let nodes = r.list(|r| Some((NodeId(r.u32()?), NodeStatus::decode(r)?)))?;
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
+        let (base, nodes, leases, now, transition, fatal_stops, ran, supplies) =
+            codec::decode(bytes)?;
+        let ((history, term, version, text), (possible_holders, lease, lease_min, legacy)) =
+            (base, leases);
+        let base = StoredCib::parse("cib.xml", text).ok()?;
+        let (base, unfenced) = (
+            base.stamped(term, version).in_history(history),
+            BTreeMap::new(),
+        );
         Some(Self {
-            base: base.stamped(term, version).in_history(history),
-            nodes: nodes.into_iter().collect(),
-            possible_holders: PossibleHolders::decode(r)?,
-            lease: r.millis()?,
-            lease_min: r.millis()?,
-            now: r.u64()?,
-            transition: r.u32()?,
-            legacy: decode_map(r)?,
-            fatal_stops: FatalStops::decode(r)?,
-            ran: r.list(Reader::text)?.into_iter().collect(),
-            supplies: r
-                .list(|r| {
-                    let (target, by) = (NodeId(r.u32()?), NodeId(r.u32()?));
-                    Some((target, (by, r.list(Reader::text)?)))
-                })?
-                .into_iter()
-                .collect(),
-            unfenced: BTreeMap::new(),
+            base,
+            nodes,
+            possible_holders,
+            lease,
+            lease_min,
+            now,
+            transition,
+            legacy,
+            fatal_stops,
+            ran,
+            supplies,
+            unfenced,
         })
     }
 
@@ -498,12 +489,34 @@ mod tests {
     }
 
     #[test]
-    fn state_round_trips() {
-        let shared = shared();
-        assert_eq!(
-            SharedState::decode(&mut Reader::new(&shared.encode())),
-            Some(shared)
+    fn state_round_trips_with_the_recorded_bytes() {
+        let mut shared = shared();
+        let (resource, agent) = ("ip".into(), Agent::ocf("heartbeat", "IPaddr2"));
+        let done = Some(Done {
+            resource,
+            agent,
+            record: record(1, Operation::Start, 0),
+        });
+        let attributes = alloc::vec![("site".into(), Some("north".into()))];
+        shared.report(
+            NodeId(1),
+            &Report {
+                done,
+                attributes,
+                ..Report::default()
+            },
         );
+        shared.offer_to_successor(NodeId(1), "ip");
+        shared.possible_holders.lost(NodeId(2), ["ip"].into_iter());
+        shared.fatal_stops.count("n3", &["db"], 10);
+        shared
+            .supplies
+            .insert(NodeId(2), (NodeId(1), alloc::vec!["left".into()]));
+        (shared.lease, shared.lease_min) = (Duration::from_secs(2), Duration::from_millis(300));
+        (shared.now, shared.transition) = (1_700_000_000, 4);
+        let bytes = shared.encode();
+        insta::assert_snapshot!(format!("{:x}", bytes::Bytes::from(bytes.clone())));
+        assert_eq!(SharedState::decode(&bytes), Some(shared));
     }
 
     #[test]

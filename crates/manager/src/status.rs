@@ -6,15 +6,14 @@ use alloc::string::{String, ToString};
 
 use ringwright_placement::Attrs;
 use ringwright_placement::cib::{NodeState, NvSet};
+use serde::{Deserialize, Serialize};
 
-use super::codec::{Reader, Writer};
-use super::history::{History, decode_map, encode_map};
+use super::history::History;
 use super::stored_cib::StoredCib;
 use crate::NodeId;
 
 /// Membership status of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Presence {
     /// A member.
     Member,
@@ -28,32 +27,11 @@ pub enum Presence {
     Unseen,
 }
 
-impl Presence {
-    const ALL: [Self; 5] = [
-        Self::Member,
-        Self::Left,
-        Self::Lost,
-        Self::Fenced,
-        Self::Unseen,
-    ];
-
-    fn number(self) -> u8 {
-        match self {
-            Self::Member => 0,
-            Self::Left => 1,
-            Self::Lost => 2,
-            Self::Fenced => 3,
-            Self::Unseen => 4,
-        }
-    }
-}
-
 /// The first character of a private attribute's name: all members know it, and it isn't in the CIB.
 pub const PRIVATE: char = '\u{1}';
 
 /// Known state of a node. Only the node itself reports on its resources; other members keep its last report.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatus {
     /// The node's name in the CIB.
     pub name: String,
@@ -66,7 +44,7 @@ pub struct NodeStatus {
     /// History of each resource.
     pub resources: BTreeMap<String, History>,
     /// History of running resources from before a cleanup, until they are probed. Only displayed, and never sent.
-    #[cfg_attr(feature = "snapshot", serde(default))]
+    #[serde(skip)]
     pub before: BTreeMap<String, History>,
 }
 
@@ -140,32 +118,6 @@ impl NodeStatus {
         });
     }
 
-    pub(super) fn encode(&self, w: &mut Writer) {
-        w.text(&self.name);
-        w.u32(self.feature);
-        w.u8(self.presence.number());
-        encode_map(&self.attributes, w);
-        w.len(self.resources.len());
-        for (id, history) in &self.resources {
-            w.text(id);
-            history.encode(w);
-        }
-    }
-
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        Some(Self {
-            name: r.text()?,
-            feature: r.u32()?,
-            presence: *Presence::ALL.get(usize::from(r.u8()?))?,
-            attributes: decode_map(r)?,
-            resources: r
-                .list(|r| Some((r.text()?, History::decode(r)?)))?
-                .into_iter()
-                .collect(),
-            before: BTreeMap::new(),
-        })
-    }
-
     /// Returns the state as in a CIB.
     pub(super) fn state(&self, id: NodeId) -> NodeState {
         let mut attrs = Attrs::default();
@@ -225,8 +177,7 @@ fn is_meant(id: &str, resource: Option<&str>) -> bool {
 }
 
 /// Resources on leases that nodes outside the membership may hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PossibleHolders {
     /// Any absent node may hold any resource except these. The members can't know, since a node that disappeared may have
     /// received a last message that no member received.
@@ -291,41 +242,10 @@ impl PossibleHolders {
             _ => Some(self.held.get(resource).cloned().unwrap_or_default()),
         }
     }
-
-    pub(super) fn encode(&self, w: &mut Writer) {
-        w.option(self.all_but.as_ref(), |w, known| {
-            w.len(known.len());
-            for resource in known {
-                w.text(resource);
-            }
-        });
-        w.len(self.held.len());
-        for (resource, holders) in &self.held {
-            w.text(resource);
-            w.len(holders.len());
-            for node in holders {
-                w.u32(node.0);
-            }
-        }
-    }
-
-    pub(super) fn decode(r: &mut Reader<'_>) -> Option<Self> {
-        let all_but = r.option(|r| r.list(Reader::text))?;
-        let held = r.list(|r| {
-            let resource = r.text()?;
-            let holders = r.list(|r| r.u32().map(NodeId))?;
-            Some((resource, holders.into_iter().collect()))
-        })?;
-        Some(Self {
-            all_but: all_but.map(|known| known.into_iter().collect()),
-            held: held.into_iter().collect(),
-        })
-    }
 }
 
 /// A node that could not be fenced yet.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unfenced {
     /// Number of failed attempts since the last change.
     pub failures: u32,
@@ -355,16 +275,6 @@ mod tests {
             node.set(&name, Some("1"));
         }
         node
-    }
-
-    #[test]
-    fn node_status_round_trips() {
-        let mut w = Writer::default();
-        node().encode(&mut w);
-        assert_eq!(
-            NodeStatus::decode(&mut Reader::new(&w.finish())),
-            Some(node())
-        );
     }
 
     #[test]
@@ -417,12 +327,6 @@ mod tests {
             Some(BTreeSet::from([n(1), n(2)]))
         );
         assert_eq!(possible_holders.holders("b"), None);
-        let mut w = Writer::default();
-        possible_holders.encode(&mut w);
-        assert_eq!(
-            PossibleHolders::decode(&mut Reader::new(&w.finish())),
-            Some(possible_holders.clone())
-        );
         possible_holders.not_held(n(1), "a");
         possible_holders.fenced(n(2));
         assert_eq!(possible_holders.holders("a"), Some(BTreeSet::new()));

@@ -7,6 +7,7 @@ use core::fmt;
 
 use ringwright_placement::Diagnostic;
 use ringwright_placement::cib::{Cib, parse_bool};
+use serde::{Deserialize, Serialize};
 
 use super::codec::fnv;
 use super::dependents::AddressDependents;
@@ -14,8 +15,7 @@ use super::primitive::{PrimitiveIndex, PrimitiveInfo};
 use crate::resource::Agent;
 
 /// Version of a CIB, compared as in Pacemaker: `admin_epoch`, then `epoch`, then `num_updates`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CibVersion {
     /// Only set by an administrator.
     pub admin_epoch: u64,
@@ -58,12 +58,8 @@ impl CibVersion {
 /// Configurations are compared by the ring in which a quorate membership last agreed on them, then by version. The ring comes
 /// first so that acknowledged changes are kept: a node that was cut off with a change that no other node has seen hasn't agreed
 /// with a quorum since, however high its version.
-#[derive(Clone, Debug)]
-#[cfg_attr(
-    feature = "snapshot",
-    derive(serde::Serialize, serde::Deserialize),
-    serde(into = "String", try_from = "String")
-)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub struct StoredCib {
     history: u64,
     term: u64,
@@ -77,8 +73,7 @@ pub struct StoredCib {
 }
 
 /// Identifies a stored configuration. Status changes don't change it, since they aren't stored on their own.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigMark {
     pub(super) term: u64,
     /// `admin_epoch` and `epoch`.

@@ -7,6 +7,8 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::Manager;
 use super::io::Output;
 use super::message::Message;
@@ -17,8 +19,7 @@ use crate::{Instant, NodeId};
 const LIFETIME: Duration = Duration::from_secs(2);
 
 /// This node's ticket, and those of the others.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Tickets {
     secret: [u64; 2],
     serial: u64,

@@ -9,6 +9,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::Manager;
 use super::graph::{Progress, Step, Transition, Work};
 use super::message::Message;
@@ -21,15 +23,13 @@ use crate::{Instant, NodeId};
 const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Earlier transitions with running steps.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Unfinished {
     /// Abandoned transitions with running steps, by number. They still send post-notifications.
     transitions: BTreeMap<u32, Transition>,
     /// Since when a new plan has been waiting for running actions, and whether the DC has announced to proceed.
     waits: Option<(Instant, bool)>,
     /// True if the next plan doesn't wait for actions from an earlier membership.
-    #[cfg_attr(feature = "snapshot", serde(rename = "goes_on"))]
     proceeds: bool,
 }
 

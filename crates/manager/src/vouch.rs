@@ -9,16 +9,16 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
 use ringwright_totem::ring::Ring;
+use serde::{Deserialize, Serialize};
 
-use super::Manager;
-use super::codec::{Reader, Writer};
 use super::lengths::VOUCH_REQUESTS;
+use super::{Manager, codec};
 use crate::{Instant, NodeId, RingId};
 
 /// Starts each datagram. No frame of corosync starts with it.
-const MAGIC: u32 = u32::from_be_bytes(*b"rwv2");
+const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
 /// No lease is longer, so older promises don't matter.
 const REMEMBERED: Duration = super::options::TIME_MAX;
 
@@ -32,30 +32,29 @@ struct Datagram {
 
 impl Datagram {
     fn encode(self) -> Bytes {
-        let mut w = Writer::default();
-        w.u32(MAGIC);
-        w.bool(self.is_answer);
-        w.u32(self.from.0);
+        let mut bytes = Vec::new();
+        bytes.put_u32_le(MAGIC);
+        bytes.put_u8(self.is_answer.into());
+        bytes.put_u32_le(self.from.0);
         // knet writes the receiver here, as into each frame of Totem.
-        w.u32(0);
-        w.u32(self.ring.rep.0);
-        w.u64(self.ring.seq);
-        w.u32(self.number);
-        w.finish().into()
+        bytes.put_u32_le(0);
+        bytes.extend(codec::encode(&(self.ring, self.number)));
+        bytes.into()
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut r = Reader::new(bytes);
-        let is_ours = r.u32()? == MAGIC;
-        let (is_answer, from) = (r.bool()?, NodeId(r.u32()?));
-        r.u32()?;
-        let datagram = Self {
-            is_answer,
+        let (mut head, rest) = bytes.split_at_checked(13)?;
+        let (magic, kind, from) = (head.get_u32_le(), head.get_u8(), NodeId(head.get_u32_le()));
+        if magic != MAGIC || kind > 1 {
+            return None;
+        }
+        let (ring, number) = codec::decode(rest)?;
+        Some(Self {
+            is_answer: kind == 1,
             from,
-            ring: RingId::new(NodeId(r.u32()?), r.u64()?),
-            number: r.u32()?,
-        };
-        is_ours.then_some(datagram)
+            ring,
+            number,
+        })
     }
 }
 
@@ -71,8 +70,7 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// A request, when it was sent, and the members that have answered it.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 struct Request {
     number: u32,
     asked: Instant,
@@ -80,8 +78,7 @@ struct Request {
 }
 
 /// Vouch requests to other members, and promises to them.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Vouching {
     /// Votes of each node. Empty if more than half of them doesn't rule out another quorate ring.
     votes: BTreeMap<NodeId, u32>,

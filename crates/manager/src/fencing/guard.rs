@@ -2,14 +2,15 @@
 
 use core::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use super::super::options::parse_bool;
 use super::super::status::Presence;
 use super::super::{SharedState, Situation};
 use crate::NodeId;
 
 /// Reason why a node isn't fenced although placement asks for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NotFencedReason {
     /// This partition has no quorum.
     NoQuorum,

@@ -19,6 +19,7 @@ use core::time::Duration;
 
 use ringwright_placement::cib::Cib;
 use ringwright_totem::ring::timing::Timing;
+use serde::{Deserialize, Serialize};
 
 pub use guard::NotFencedReason;
 pub(super) use guard::{TERMINATE, is_stuck, judge};
@@ -62,8 +63,7 @@ pub(super) fn late(timing: &Timing) -> Duration {
 }
 
 /// A fencing that this node carries out.
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Fence {
     /// Id by which the other members know it.
     id: AttemptId,
@@ -72,21 +72,16 @@ pub(super) struct Fence {
     heard: bool,
     begun: Instant,
     /// True if the node's process was started again since an agent was asked to act on it.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     restarted: bool,
     /// When the node was last heard from outside the ring.
     called: Option<Instant>,
     /// Devices that were last reported to have switched off a supply.
-    #[cfg_attr(feature = "snapshot", serde(default, rename = "told_off"))]
     reported_off: Vec<String>,
-    #[cfg_attr(feature = "snapshot", serde(rename = "course"))]
     sequence: FenceSequence,
-    #[cfg_attr(feature = "snapshot", serde(rename = "doing"))]
     state: FenceState,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum FenceState {
     Waiting(Instant),
     /// Waits for proof that the ring was alive after this time. If this process was paused, the node may be back without its
@@ -98,7 +93,6 @@ enum FenceState {
     Watching(Instant),
     Over {
         result: Result<(), NotFenced>,
-        #[cfg_attr(feature = "snapshot", serde(rename = "told"))]
         reported: bool,
     },
 }

@@ -4,6 +4,8 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 
+use serde::{Deserialize, Serialize};
+
 use super::super::change::Change;
 use super::super::shared::SharedState;
 use super::super::status::Presence;
@@ -13,15 +15,13 @@ use crate::{Instant, NodeId};
 const PAST_MAX: usize = 100;
 
 /// A fencing that has ended.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PastFencing {
     /// The node to fence.
     pub node: NodeId,
     /// The member that asked the devices, or where an operator confirmed that the node is off.
     pub by: NodeId,
     /// True if no device reported it, but an operator confirmed it.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub confirmed: bool,
     /// The end.
     pub at: Instant,
@@ -30,8 +30,7 @@ pub struct PastFencing {
 }
 
 /// Failed attempts, and devices that report success without switching the node off.
-#[derive(Debug, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Notes {
     /// The last failed attempt of each fencing in progress.
     pub(crate) failures: BTreeMap<NodeId, String>,
@@ -40,7 +39,6 @@ pub(crate) struct Notes {
     /// Members that came back from being fenced without a restart.
     pub(crate) survivors: BTreeSet<NodeId>,
     /// The last fencings, oldest first.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pub(super) past: VecDeque<PastFencing>,
 }
 

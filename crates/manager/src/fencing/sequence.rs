@@ -14,6 +14,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::super::device::{Device, FenceLevels};
 use crate::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 
@@ -34,16 +36,14 @@ pub(super) enum Next {
 }
 
 /// Reason why a node wasn't fenced.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NotFenced {
     pub(crate) why: String,
     /// No device serves the node. A retry is only useful after a change.
     pub(crate) nobody: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Phase {
     Query,
     Wait,
@@ -52,8 +52,7 @@ enum Phase {
     Over,
 }
 
-#[derive(Debug)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct FenceSequence {
     target: String,
     operation: FenceOperation,
@@ -61,30 +60,24 @@ pub(super) struct FenceSequence {
     timeout: Duration,
     /// The target's head start, added to the delay of the first device that is about to act. Zero once it is over.
     head_start: Duration,
-    #[cfg_attr(feature = "snapshot", serde(rename = "ways"))]
     levels: FenceLevels,
-    #[cfg_attr(feature = "snapshot", serde(rename = "way"))]
     level: usize,
     device: usize,
     phase: Phase,
     /// Devices that have switched off one of several supplies, and are to switch it on again.
-    #[cfg_attr(feature = "snapshot", serde(default, rename = "owed"))]
     to_restore: Vec<Device>,
     /// At least one device serves the node, or failed to answer.
     served: bool,
     /// The last failure.
     failure: Option<String>,
     /// A device that did not switch its supply on again.
-    #[cfg_attr(feature = "snapshot", serde(default, rename = "dark"))]
     unrestored: Option<String>,
     /// The node came back, so it isn't fenced any further.
-    #[cfg_attr(feature = "snapshot", serde(rename = "returned"))]
     is_back: bool,
     /// Failed attempts of the current device, and the time they took.
     tries: u32,
     spent: Duration,
     /// The current device has failed, and its next attempt isn't due yet.
-    #[cfg_attr(feature = "snapshot", serde(default))]
     pauses: bool,
 }
 

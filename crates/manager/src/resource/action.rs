@@ -6,16 +6,16 @@ use core::fmt;
 use core::str::FromStr;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::{Agent, Lease};
 
 /// Identifies an attempt. An outcome with an outdated id belongs to an abandoned attempt.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AttemptId(pub u64);
 
 /// An OCF agent action. [`Operation::name`] is the word on the agent's command line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Operation {
     /// Start the resource.
     Start,
@@ -107,8 +107,7 @@ impl FromStr for Operation {
 }
 
 /// A single action on a single resource.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Action {
     /// Id of this attempt.
     pub attempt: AttemptId,

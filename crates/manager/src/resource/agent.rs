@@ -4,9 +4,10 @@ use alloc::string::{String, ToString};
 use core::fmt;
 use core::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 /// Standard that an agent follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Class {
     /// The Open Cluster Framework's resource agent interface. Agents have a provider.
     Ocf,
@@ -43,8 +44,8 @@ impl Class {
 }
 
 /// An agent, written as `ocf:heartbeat:IPaddr2` or `systemd:nginx`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
 pub struct Agent {
     /// The standard it follows.
     pub class: Class,
@@ -99,6 +100,20 @@ impl fmt::Display for Agent {
             write!(f, ":{}", self.provider)?;
         }
         write!(f, ":{}", self.kind)
+    }
+}
+
+impl From<Agent> for String {
+    fn from(agent: Agent) -> Self {
+        agent.to_string()
+    }
+}
+
+impl TryFrom<String> for Agent {
+    type Error = AgentError;
+
+    fn try_from(text: String) -> Result<Self, AgentError> {
+        text.parse()
     }
 }
 

@@ -5,9 +5,10 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// An action of a fence agent. [`FenceOperation::name`] is the value of its `action` parameter.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FenceOperation {
     /// Cut the power, or the equivalent.
     Off,
@@ -58,8 +59,7 @@ impl fmt::Display for FenceOperation {
 }
 
 /// A single request to a fence agent.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fencing {
     /// Agent name: `fence_ipmilan`.
     pub agent: String,

@@ -2,11 +2,12 @@
 
 use core::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::Instant;
 
 /// The lease of a started resource, by a clock `T`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease<T = Instant> {
     /// Time of the last evidence of a live quorate ring. If the host's leases were revoked after this, it must not
     /// start the resource.
@@ -31,8 +32,7 @@ impl<T> Lease<T> {
 
 /// Result of renewing a resource's lease. In any case the resource is held no longer than the last `until` that was
 /// [`Renewal::Renewed`], or the one it was started with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Renewal {
     /// The resource may be held until the requested end.
     Renewed,

@@ -4,6 +4,8 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 /// Maximum size of an agent's output in an outcome, in bytes. Debian's OCF agents print at most 13 KiB of metadata.
 pub const OUTPUT_MAX: usize = 64 * 1024;
 
@@ -11,8 +13,7 @@ pub const OUTPUT_MAX: usize = 64 * 1024;
 pub const REASON_MAX: usize = 512;
 
 /// Exit code of an agent (OCF resource agent API 1.1, "Exit codes"; 190 and 191 are Pacemaker's).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ExitCode {
     /// 0: success, or running.
     Ok,
@@ -104,8 +105,7 @@ impl fmt::Display for ExitCode {
 }
 
 /// Execution status, with its `op-status` number in a CIB.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Execution {
     /// 0: the agent ran to completion and returned the exit code itself.
     Done,
@@ -155,8 +155,7 @@ impl fmt::Display for Execution {
 }
 
 /// Result of an action.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     /// Execution status.
     pub execution: Execution,
