@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use ringwright_placement::Text;
 use ringwright_placement::cib::{
-    Cib, Colocation, HistoryEntry, HistoryResource, Location, Order, Primitive,
+    Cib, Colocation, HistoryEntry, HistoryResource, Location, Order, Primitive, Text,
 };
 
 /// Parameter digests (MD5) in the operation history: without parameters, and for a monitor with the default timeout.

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use ringwright_cib::edit::EditResult;
+use ringwright_cib::{Cib, Status};
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
 use ringwright_node::manager::{CIB_MAX, ChangeError, STALE};
-use ringwright_placement::Cib;
-use ringwright_placement::cib::Status;
 
 use crate::place::input;
 
@@ -58,20 +58,14 @@ impl Configuration {
     }
 
     /// Changes the configuration. `edit` may be called several times; if it fails, nothing changes.
-    pub(crate) fn change<T>(
-        &self,
-        edit: impl Fn(&mut Cib) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+    pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         match &self.file {
             Some(path) => change_file(path, edit),
             None => self.change_cluster(edit),
         }
     }
 
-    fn change_cluster<T>(
-        &self,
-        edit: impl Fn(&mut Cib) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+    fn change_cluster<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let mut current = self.fetch()?;
         for _ in 0..ATTEMPTS {
             let before = parsed(&current)?;
@@ -142,10 +136,7 @@ pub(crate) struct Target {
 
 impl Target {
     /// Changes the configuration like [`Configuration::change`]. Fails if an action fails while it waits.
-    pub(crate) fn change<T>(
-        &self,
-        edit: impl Fn(&mut Cib) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
+    pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let Some(seconds) = self.wait else {
             return self.configuration.change(edit);
         };
@@ -206,10 +197,7 @@ pub(crate) fn parsed(current: &resources::Cib) -> Result<Cib, Failure> {
     parsed.map(|parsed| parsed.cib).map_err(Failure::new)
 }
 
-fn change_file<T>(
-    path: &Path,
-    edit: impl Fn(&mut Cib) -> Result<T, Failure>,
-) -> Result<T, Failure> {
+fn change_file<T>(path: &Path, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
     let (_, before) = input::cib(path)?;
     let mut cib = before.clone();
     let answer = edit(&mut cib)?;

@@ -4,8 +4,6 @@ mod agents;
 mod check;
 mod command;
 mod configuration;
-mod crm;
-mod edit;
 mod histories;
 mod metrics;
 mod place;

@@ -12,5 +12,6 @@ mod place;
 mod recorded;
 mod replay;
 mod resources;
+mod spellings;
 mod support;
 mod tidy;

@@ -5,7 +5,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use ringwright_placement::Cib;
+use ringwright_cib::Cib;
 use similar::TextDiff;
 
 const EMPTY: &str = "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3.8\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\">
@@ -148,7 +148,7 @@ fn run(program: &str, file: &Path, line: &str) -> Output {
 fn normalized(file: &Path) -> String {
     let text = std::fs::read_to_string(file).unwrap();
     let mut cib = Cib::parse("cib.xml", &text).unwrap().cib;
-    let sets = |sets: &mut Vec<ringwright_placement::cib::NvSet>| {
+    let sets = |sets: &mut Vec<ringwright_cib::NvSet>| {
         sets.retain(|set| !set.pairs.is_empty());
         for set in sets {
             set.pairs.sort_by_key(|pair| pair.id().to_owned());
@@ -167,11 +167,8 @@ fn normalized(file: &Path) -> String {
     inside.lines().map(|text| line(text) + "\n").collect()
 }
 
-fn tidy(
-    resource: &mut ringwright_placement::cib::Resource,
-    sets: &impl Fn(&mut Vec<ringwright_placement::cib::NvSet>),
-) {
-    use ringwright_placement::cib::{Primitive, Resource};
+fn tidy(resource: &mut ringwright_cib::Resource, sets: &impl Fn(&mut Vec<ringwright_cib::NvSet>)) {
+    use ringwright_cib::{Primitive, Resource};
     let primitive = |p: &mut Primitive| {
         sets(&mut p.meta);
         sets(&mut p.params);

@@ -1,5 +1,6 @@
 //! The error type of commands.
 
+use std::error::Error;
 use std::fmt::{self, Display};
 use std::io;
 use std::process::ExitCode;
@@ -58,10 +59,10 @@ impl Display for Failure {
 }
 
 /// If the reader closed our standard output (`| head`), exit silently with success.
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        match error.kind() {
-            io::ErrorKind::BrokenPipe => Self::with_status(0, ""),
+impl<E: Error + 'static> From<E> for Failure {
+    fn from(error: E) -> Self {
+        match (&error as &dyn Error).downcast_ref().map(io::Error::kind) {
+            Some(io::ErrorKind::BrokenPipe) => Self::with_status(0, ""),
             _ => Self::new(error),
         }
     }

@@ -1,10 +1,9 @@
-//! Shared parts of ringwright's programs: errors with an exit status, text fitted to the terminal, suggestions for misspelt names, and
-//! the corosync.conf files named on a command line, with diagnostics drawn in them.
+//! Shared parts of ringwright's programs: errors with an exit status, text fitted to the terminal, and the
+//! corosync.conf files named on a command line, with diagnostics drawn in them.
 
 mod conf;
 mod count;
 mod failure;
-pub mod near;
 mod source;
 mod width;
 

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ringwright::Executor;
+use ringwright_cib::agent::{MetaData, MetaDataError};
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::address::{self, AddressExecutor, Expiry, Words};
-use crate::agent::{self, FenceAgents, MetaData, MetaDataError, Paths};
+use crate::agent::{self, FenceAgents, Paths};
 use crate::worker::LEASES;
 
 /// The implementation of floating addresses.

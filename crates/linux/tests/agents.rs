@@ -8,13 +8,15 @@ use std::process::Command;
 use std::time::Duration;
 
 use ringwright::Executor;
-use ringwright_linux::agent::{MetaData, Paths};
+use ringwright_cib::agent::MetaData;
+use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::resource::{
     Action, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation, Outcome,
 };
-use support::{TIME_LIMIT, action, documented, inside};
 use tempfile::TempDir;
+
+use support::{TIME_LIMIT, action, documented, inside};
 
 /// Agents, their parameters, and the operations to run in order. `@` stands for a temporary directory, `%` for the hostname; a
 /// number after a slash is a timeout in seconds.

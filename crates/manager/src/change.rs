@@ -5,7 +5,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use ringwright_placement::Diagnostic;
+use ringwright_cib::Diagnostic;
 use serde::{Deserialize, Serialize};
 
 use super::document::CIB_MAX;

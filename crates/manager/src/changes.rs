@@ -2,10 +2,11 @@
 
 use alloc::vec::Vec;
 
+use ringwright_cib::primitive::base_id;
+
 use super::fencing::TERMINATE;
 use super::graph::{Progress, Work};
 use super::io::{AbandonReason, Event};
-use super::primitive::base_id;
 use super::retry::NO_CALLER;
 use super::status::PRIVATE;
 use super::stored_cib::StoredCib;

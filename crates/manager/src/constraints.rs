@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use ringwright_placement::cib::{Cib, Constraint};
+use ringwright_cib::{Cib, Constraint};
 use ringwright_placement::{Options, ineffective_constraints};
 
 /// Attributes of each kind of constraint in Pacemaker's schemas.
@@ -81,9 +81,9 @@ pub(super) fn ineffective(cib: &Cib) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    use ringwright_cib::{Colocation, INFINITY, Location, Primitive, Resource};
+
     use super::*;
-    use ringwright_placement::INFINITY;
-    use ringwright_placement::cib::{Colocation, Location, Primitive, Resource};
 
     #[test]
     fn unknown_attributes_and_missing_resources_are_reported() {

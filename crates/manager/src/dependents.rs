@@ -4,11 +4,12 @@ use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use core::net::IpAddr;
 
-use ringwright_placement::cib::{Cib, Primitive, parse_bool};
+use ringwright_cib::options::LEASE;
+use ringwright_cib::primitive::{agent, meta, primitives};
+use ringwright_cib::value::parse_bool;
+use ringwright_cib::{Cib, Primitive};
 
-use super::lengths::LEASE;
 use super::owners::{floating, parse_address};
-use super::primitive::{agent, meta, primitives};
 
 /// The leases of a configuration, and what depends on a steady ring or on its addresses.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

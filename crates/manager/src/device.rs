@@ -5,14 +5,15 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use ringwright_placement::cib::{Cib, Constraint, NodeState, NvSet, Primitive, Resource, Status};
-use ringwright_placement::{Attrs, Cause, Options, place};
+use ringwright_cib::primitive::{agent, base_id, primitives};
+use ringwright_cib::value::parse_bool;
+use ringwright_cib::{Attrs, Cib, Constraint, NodeState, NvSet, Primitive, Resource, Status};
+use ringwright_placement::{Cause, Options, place};
 use serde::{Deserialize, Serialize};
 
 use super::intent::is_wanted;
-use super::options::{duration, parse_bool};
+use super::options::duration;
 use super::placement_input::drop_pairs;
-use super::primitive::{agent, base_id, primitives};
 use super::stored_cib::StoredCib;
 use crate::NodeId;
 use crate::resource::{Agent, FenceOperation, Fencing};

@@ -6,7 +6,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use ringwright_placement::cib::{Constraint, Node};
+use ringwright_cib::value::is_score;
+use ringwright_cib::{Constraint, Node};
 
 use super::stored_cib::{CibVersion, StoredCib};
 use crate::NodeId;
@@ -93,11 +94,6 @@ fn value_errors(constraint: &Constraint) -> Vec<String> {
     let mut value_errors: Vec<_> = roles
         .map(|name| describe(name, &ROLES.join(", ")))
         .collect();
-    let is_score = |score: &str| {
-        let digits = score.strip_prefix(['+', '-']).unwrap_or(score);
-        digits.eq_ignore_ascii_case("INFINITY")
-            || digits.bytes().all(|b| b.is_ascii_digit()) && !digits.is_empty()
-    };
     if attrs.get("score").is_some_and(|score| !is_score(score)) {
         value_errors.push(describe("score", "a whole number, INFINITY or -INFINITY"));
     }

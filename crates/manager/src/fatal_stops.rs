@@ -6,9 +6,8 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use ringwright_cib::primitive::base_id;
 use serde::{Deserialize, Serialize};
-
-use super::primitive::base_id;
 
 /// Maximum number of nodes fenced for failed stops.
 const FENCINGS_MAX: usize = 2;

@@ -7,8 +7,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 
-use ringwright_placement::cib::{HistoryEntry, HistoryResource};
-use ringwright_placement::shared_text;
+use ringwright_cib::{HistoryEntry, HistoryResource, shared_text};
 use serde::{Deserialize, Serialize};
 
 use crate::resource::{Agent, ExitCode, Operation, Outcome};

@@ -1,10 +1,11 @@
 //! The intended state of resources, by their meta-attributes and the cluster's options.
 
-use ringwright_placement::cib::{NvSet, Primitive};
+use ringwright_cib::options::LEASE;
+use ringwright_cib::primitive::meta;
+use ringwright_cib::value::parse_bool;
+use ringwright_cib::{NvSet, Primitive};
 
-use super::lengths::LEASE;
-use super::options::{has_leases, parse_bool};
-use super::primitive::meta;
+use super::options::has_leases;
 use super::stored_cib::StoredCib;
 use crate::resource::Agent;
 

@@ -6,13 +6,14 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
+use ringwright_cib::primitive::base_id;
 use ringwright_totem::ring::{Conditions, Visits};
 use serde::{Deserialize, Serialize};
 
+use super::Manager;
 use super::lease::wait_of;
 use super::lengths::Lengths;
 use super::message::{LeaseTerms, Message};
-use super::{Manager, base_id, options};
 use crate::{Instant, NodeId};
 
 /// The length of this node's default leases, and what the members know of it.
@@ -122,6 +123,9 @@ impl Manager {
 
     /// Raises the limit that all members know.
     pub(super) fn raise_lease_limit(&mut self, limit: Duration) {
-        self.shared.lease = self.shared.lease.max(limit.min(options::TIME_MAX));
+        self.shared.lease = self
+            .shared
+            .lease
+            .max(limit.min(ringwright_cib::value::TIME_MAX));
     }
 }

@@ -6,9 +6,6 @@ use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
-/// The cluster option that sets the lease of addresses: a duration, `true` (the default) or `false`.
-pub(super) const LEASE: &str = "ringwright-lease";
-
 /// Minimum configurable lease where kernels count lifetimes in whole seconds. A single late renewal must not lose
 /// the resource. If all members end leases exactly, their default lease may be shorter.
 pub const LEASE_MIN: Duration = Duration::from_secs(3);

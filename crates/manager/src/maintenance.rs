@@ -5,7 +5,7 @@
 
 use alloc::collections::BTreeMap;
 
-use ringwright_placement::cib::Cib;
+use ringwright_cib::Cib;
 
 use super::intent::is_unmanaged;
 use super::placement_input::{drop_pairs, for_each_primitive, single_pair};

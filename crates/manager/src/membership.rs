@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_cib::primitive;
 use ringwright_totem::group;
 use ringwright_totem::ring::{Configuration, Ring};
 use ringwright_totem::wire::service::cpg::Reason;
@@ -18,7 +19,7 @@ use super::message::{FEATURE, GROUP, Hello, InFlight, Message, PID, ViewId};
 use super::shared::SharedState;
 use super::status::{NodeStatus, Presence};
 use super::stored_cib::CibVersion;
-use super::{AskedProgress, Manager, options, primitive};
+use super::{AskedProgress, Manager, options};
 use crate::{Instant, NodeId};
 
 /// Maximum number of messages kept while members settle.

@@ -5,13 +5,13 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::Manager;
 use super::history::History;
 use super::io::{Event, Output};
 use super::local::{Ended, Job};
 use super::maintenance::LEASE_EXPIRED;
 use super::message::Message;
 use super::report::{Done, Report};
-use super::{Manager, options};
 use crate::Instant;
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
 
@@ -158,10 +158,7 @@ impl Manager {
         }
         let suffix = alloc::format!("{}#{}", done.resource, record.key());
         let name = alloc::format!("fail-count-{suffix}");
-        let fatal = || {
-            let option = self.shared.base.option("start-failure-is-fatal");
-            option.and_then(options::parse_bool).unwrap_or(true)
-        };
+        let fatal = || self.shared.base.setting("start-failure-is-fatal").is_on();
         let count = match record.operation {
             Operation::Stop => FOR_GOOD.to_string(),
             Operation::Start if fatal() => FOR_GOOD.to_string(),

@@ -6,9 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::{IpAddr, Ipv4Addr};
 
-use ringwright_placement::cib::{Cib, Primitive};
-
-use super::primitive::primitives;
+use ringwright_cib::primitive::primitives;
+use ringwright_cib::{Cib, Primitive};
 
 /// Agents of `ocf:heartbeat` for addresses, with the parameter that holds the address.
 const AGENTS: [(&str, &str); 3] = [

@@ -8,14 +8,14 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
-use ringwright_placement::cib::{
-    Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource,
+use ringwright_cib::options::unsupported;
+use ringwright_cib::primitive::{agent, base_id, has_device, meta, primitives};
+use ringwright_cib::{
+    Attrs, Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource, Text,
 };
-use ringwright_placement::{Attrs, Text};
 
 use super::intent::expires;
-use super::options::{fences, has_leases, parse_bool, unsupported};
-use super::primitive::{agent, base_id, has_device, meta, primitives};
+use super::options::{fences, has_leases};
 use super::status::Presence;
 use super::stored_cib::StoredCib;
 use super::{History, NodeStatus, SharedState};
@@ -252,8 +252,7 @@ fn mark_released(state: &mut NodeState, leased: &BTreeMap<String, Agent>) {
 
 /// Returns true if nodes that were never seen should be fenced.
 fn startup_fencing(base: &StoredCib) -> bool {
-    let wanted = base.option("startup-fencing").and_then(parse_bool);
-    fences(base) && has_device(base.document()) && wanted != Some(false)
+    fences(base) && has_device(base.document()) && base.setting("startup-fencing").is_on()
 }
 
 /// Adds nodes that are configured but unknown. They only vote, or belong to another cluster: they run nothing and are

@@ -5,18 +5,17 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use core::time::Duration;
 
-use ringwright_placement::cib::Cib;
+use ringwright_cib::primitive::{self, base_id};
+use ringwright_cib::{Attrs, Cib, Text};
 use ringwright_placement::{self as placement, Options, place};
 
 use super::fencing::{self, NotFencedReason};
 use super::graph::{Graph, Step, Work};
 use super::history::DIGEST;
-use super::maintenance;
 use super::placement_input::{SOURCE, placement_input};
-use super::primitive::{self, base_id};
 use super::status::Presence;
 use super::unfinished::is_busy;
-use super::{Situation, options, refusals, unplugged};
+use super::{Situation, maintenance, options, refusals, unplugged};
 use crate::NodeId;
 use crate::resource::{Action, Agent, AttemptId, FenceOperation, Operation};
 
@@ -107,7 +106,7 @@ fn ban_unfit_members(situation: &Situation<'_>, cib: &mut Cib) {
         for node in cib.nodes.iter_mut().filter(|node| node.attrs.id() == id) {
             let mut set = placement::cib::NvSet::default();
             set.attrs.set("id", &format!("ringwright-outdated-{id}"));
-            let mut pair = placement::Attrs::default();
+            let mut pair = Attrs::default();
             pair.set("id", &format!("ringwright-outdated-{id}-standby"));
             pair.set("name", "standby");
             pair.set("value", "on");
@@ -254,7 +253,7 @@ const UNLIMITED: Duration = Duration::from_hours(1);
 /// Minimum timeout of a deleted resource's stop.
 const DELETED: Duration = Duration::from_mins(5);
 
-type AgentName = (placement::Text, Option<placement::Text>, placement::Text);
+type AgentName = (Text, Option<Text>, Text);
 
 fn agent_work(
     step: &placement::Step,
@@ -270,7 +269,7 @@ fn agent_work(
     };
     let agent: Agent = name.parse().map_err(|e| format!("{resource}: {e}"))?;
     let operation: Operation = task.parse().map_err(|e| format!("{resource}: {e}"))?;
-    let owned = |map: &BTreeMap<placement::Text, placement::Text>| {
+    let owned = |map: &BTreeMap<Text, Text>| {
         map.iter()
             .map(|(k, v)| (k.to_string(), v.to_string()))
             .collect()
@@ -327,13 +326,7 @@ fn agent_work(
 /// Returns when time alone may change the result: a failure expires, or a rule's date passes.
 fn recheck(situation: &Situation<'_>) -> u64 {
     let shared = situation.shared;
-    let interval = shared
-        .base
-        .option("cluster-recheck-interval")
-        .and_then(options::duration);
-    let interval = interval
-        .filter(|interval| !interval.is_zero())
-        .unwrap_or(options::RECHECK);
+    let interval = shared.base.setting("cluster-recheck-interval").period();
     let latest = shared.now + interval.as_secs().max(1);
     let timeouts: BTreeMap<_, _> = primitive::primitives(shared.base.document())
         .into_iter()
@@ -354,7 +347,7 @@ fn recheck(situation: &Situation<'_>) -> u64 {
         Some(at.parse::<u64>().ok()?.saturating_add(timeout + 1))
     });
     let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
-    let date = shared.base.document().next_date(now);
+    let date = placement::next_date(shared.base.document(), now);
     let date = date.and_then(|at| u64::try_from(at).ok());
     expiries
         .filter(|at| *at > shared.now)

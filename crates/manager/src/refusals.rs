@@ -6,16 +6,16 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use ringwright_placement::cib::{Cib, Constraint, NvSet, Primitive, Resource};
+use ringwright_cib::check::{self, loops};
+use ringwright_cib::options::{LEASE, OptionError, check_option};
+use ringwright_cib::primitive::{agent, has_device, meta, primitives, value};
+use ringwright_cib::value::parse_score;
+use ringwright_cib::{Cib, Constraint, NvSet, Primitive, Resource};
 
 use super::constraints;
 use super::intent::{expires, is_wanted};
-use super::lengths::LEASE;
-use super::loops::loops;
-use super::options::{self, OptionError, fences};
-use super::primitive::{agent, has_device, meta, primitives, value};
+use super::options::fences;
 use super::stored_cib::StoredCib;
-use super::values;
 use crate::resource::{Agent, Class};
 
 /// Returns the resources that can't be run as configured, with the reason. They are left as they are.
@@ -64,7 +64,7 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
         let is_address =
             |primitive: &&&Primitive| agent(cib, primitive).is_ok_and(|agent| agent.is_address());
         let address = members.iter().find(is_address)?;
-        let is_single = value(&clone.meta, "clone-max") == Some("1");
+        let is_single = value(&clone.meta, "clone-max").map(parse_score) == Some(1);
         let why = "addresses on several nodes (clones) are not supported";
         (!is_single).then(|| (address.attrs.id().to_string(), why.to_string()))
     }
@@ -99,7 +99,7 @@ pub(super) fn refusals(base: &StoredCib) -> Vec<String> {
     let pairs = cib.crm_config.iter().flat_map(|set| &set.pairs);
     let options = pairs.filter_map(|pair| {
         let (name, value) = (pair.get("name")?, pair.get("value")?);
-        match options::check_option(name, value) {
+        match check_option(name, value) {
             // Other invalid values may have been forced. Their defaults apply.
             Err(error) if name == LEASE || matches!(error, OptionError::Unsupported(_)) => {
                 Some(format!("{name}={value}: {error}"))
@@ -110,7 +110,7 @@ pub(super) fn refusals(base: &StoredCib) -> Vec<String> {
     let mut reasons: Vec<_> = options.collect();
     let unrunnable = unrunnable(base);
     reasons.extend(unrunnable.iter().map(|(id, why)| format!("{id}: {why}")));
-    reasons.extend(values::value_errors(cib));
+    reasons.extend(check::value_errors(cib));
     reasons.extend(loops(cib));
     reasons.extend(constraints::unknown_attributes(cib));
     let tickets = cib
@@ -139,7 +139,7 @@ pub(super) fn refusals(base: &StoredCib) -> Vec<String> {
 /// Returns warnings about the current configuration.
 pub(super) fn warnings(base: &StoredCib) -> Vec<String> {
     let cib = base.document();
-    let mut warnings: Vec<_> = options::value_errors(base).collect();
+    let mut warnings: Vec<_> = check::option_errors(cib).collect();
     let unrunnable = unrunnable(base);
     let left = unrunnable.iter();
     warnings.extend(left.map(|(id, why)| format!("{id} is unmanaged: {why}")));
@@ -182,7 +182,7 @@ pub(super) fn warnings(base: &StoredCib) -> Vec<String> {
     warnings.extend(deferred_fencing(cib));
     warnings.extend(loops(cib));
     warnings.extend(constraints::ineffective(cib));
-    warnings.extend(values::unknown(cib));
+    warnings.extend(check::unknown_meta(cib));
     warnings
 }
 
@@ -310,5 +310,83 @@ pub(super) mod tests {
             let refused = refusals(&base(&[("stonith-enabled", "false")], &resource));
             assert!(refused[0].starts_with(&format!("u: {why}")), "{refused:?}");
         }
+    }
+
+    /// Returns the reasons to refuse an address with this content.
+    fn refused_with(content: &str) -> Vec<String> {
+        refusals(&base(
+            &[],
+            &ADDRESS.replace("/>", &format!(">{content}</primitive>")),
+        ))
+    }
+
+    fn with_meta(name: &str, value: &str) -> String {
+        format!(
+            "<meta_attributes id=\"m\"><nvpair id=\"n\" name=\"{name}\" value=\"{value}\"/></meta_attributes>"
+        )
+    }
+
+    #[test]
+    fn invalid_meta_attributes_are_refused() {
+        let refused = |name, value| refused_with(&with_meta(name, value));
+        assert_eq!(
+            refused("target-role", "Stoped"),
+            [
+                "ip: target-role=Stoped: it takes Started, Stopped, Promoted, Unpromoted, Master, Slave"
+            ]
+        );
+        assert_eq!(
+            refused("is-managed", "maybe"),
+            ["ip: is-managed=maybe: it takes true, false"]
+        );
+        assert_eq!(refused("failure-timeout", "abc").len(), 1);
+        for (name, value) in [
+            ("target-role", "stopped"),
+            ("is-managed", "no"),
+            ("note", "x"),
+            ("priority", "-5"),
+            ("failure-timeout", "PT5M"),
+            ("failure-timeout", "120000ms"),
+        ] {
+            assert_eq!(refused(name, value), Vec::<String>::new(), "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn invalid_operation_options_are_refused() {
+        let refused = |options: &str| {
+            refused_with(&format!(
+                "<operations><op id=\"o\" name=\"monitor\" {options}/></operations>"
+            ))
+        };
+        let whole = "interval=\"10s\" timeout=\"20\" on-fail=\"restart\" role=\"started\"";
+        assert_eq!(refused(whole), Vec::<String>::new());
+        assert_eq!(
+            refused("interval=\"10 apples\""),
+            ["ip: monitor: interval=10 apples: it takes a time such as 30s or 5min"]
+        );
+        assert_eq!(refused("on-fail=\"explode\" enabled=\"perhaps\"").len(), 2);
+    }
+
+    #[test]
+    fn unknown_meta_attribute_is_reported() {
+        let content = with_meta("migration-treshold", "3");
+        let base = base(
+            &[],
+            &ADDRESS.replace("/>", &format!(">{content}</primitive>")),
+        );
+        assert_eq!(
+            check::unknown_meta(base.document()),
+            ["ip: unknown meta-attribute migration-treshold has no effect"]
+        );
+    }
+
+    #[test]
+    fn invalid_options_are_reported() {
+        let base = base(&[("stonith-enabled", "fasle"), ("note", "x")], "");
+        assert!(
+            check::option_errors(base.document())
+                .eq(["stonith-enabled=fasle: it takes true, false; using the default"])
+        );
     }
 }

@@ -5,7 +5,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use ringwright_placement::cib::{Cib, Node};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{Cib, Node};
 use serde::{Deserialize, Serialize};
 
 use super::change::{Change, ChangeError};
@@ -13,7 +14,6 @@ use super::codec::{self, fnv};
 use super::fatal_stops::FatalStops;
 use super::history::{History, Record};
 use super::options;
-use super::primitive::base_id;
 use super::report::Report;
 use super::status::{NodeStatus, PossibleHolders, Presence, Unfenced};
 use super::stored_cib::{CibVersion, StoredCib};
@@ -393,8 +393,7 @@ impl SharedState {
             Change::Cleanup { resource, node } => {
                 self.fatal_stops.forget(resource.as_deref());
                 let only = node.as_deref().map(|name| self.known(name)).transpose()?;
-                let probes = self.base.option("enable-startup-probes");
-                let probes = probes.and_then(options::parse_bool) != Some(false);
+                let probes = self.base.setting("enable-startup-probes").is_on();
                 let nodes = self.nodes.iter_mut();
                 for (_, node) in nodes.filter(|(id, _)| only.is_none_or(|only| only == **id)) {
                     node.clean(resource.as_deref());

@@ -4,8 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 
-use ringwright_placement::Attrs;
-use ringwright_placement::cib::{NodeState, NvSet};
+use ringwright_cib::{Attrs, NodeState, NvSet};
 use serde::{Deserialize, Serialize};
 
 use super::history::History;

@@ -5,13 +5,13 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use core::fmt;
 
-use ringwright_placement::Diagnostic;
-use ringwright_placement::cib::{Cib, parse_bool};
+use ringwright_cib::options::Setting;
+use ringwright_cib::primitive::{PrimitiveIndex, PrimitiveInfo};
+use ringwright_cib::{Cib, Diagnostic};
 use serde::{Deserialize, Serialize};
 
 use super::codec::fnv;
 use super::dependents::AddressDependents;
-use super::primitive::{PrimitiveIndex, PrimitiveInfo};
 use crate::resource::Agent;
 
 /// Version of a CIB, compared as in Pacemaker: `admin_epoch`, then `epoch`, then `num_updates`.
@@ -134,7 +134,7 @@ impl StoredCib {
     /// The text isn't a cluster information base. The diagnostic points at the location.
     pub fn parse(file: &str, text: &str) -> Result<Self, Diagnostic> {
         let mut cib = Cib::parse(file, text)?.cib;
-        cib.status = ringwright_placement::cib::Status::default();
+        cib.status = ringwright_cib::Status::default();
         let text = text.trim_end();
         Ok(Self {
             history: 0,
@@ -244,7 +244,7 @@ impl StoredCib {
 
     /// Returns true if the whole cluster is in maintenance.
     pub(super) fn is_in_maintenance(&self) -> bool {
-        self.option("maintenance-mode").and_then(parse_bool) == Some(true)
+        self.setting("maintenance-mode").is_on()
     }
 
     /// Returns true if the cluster or any primitive is unmanaged.
@@ -252,21 +252,15 @@ impl StoredCib {
         self.is_in_maintenance() || self.primitives.has_unmanaged()
     }
 
-    /// Returns a cluster option. Sets with a rule are ignored. As in Pacemaker, the set `cib-bootstrap-options` takes
-    /// precedence, then the set with the highest score, and the last of several with the same score.
+    /// Returns a cluster option's configured value.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<&str> {
-        let sets = self.cib.crm_config.iter().rev();
-        let with = sets.filter(|set| set.rule.is_none() && set.get(name).is_some());
-        let rank = |set: &&ringwright_placement::cib::NvSet| {
-            let score = match set.attrs.get("score") {
-                Some("INFINITY" | "+INFINITY") => Some(i64::MAX),
-                score => score.and_then(|s| s.parse().ok()),
-            };
-            let is_first = set.attrs.id() == "cib-bootstrap-options";
-            (!is_first, core::cmp::Reverse(score.unwrap_or(0)))
-        };
-        with.min_by_key(rank).and_then(|set| set.get(name))
+        self.cib.option(name)
+    }
+
+    /// Returns a cluster option's value in force.
+    pub(super) fn setting(&self, name: &str) -> Setting<'_> {
+        self.cib.setting(name)
     }
 
     /// Returns the bytes to store: the document, and a comment with the other fields and a digest.

@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use ringwright_placement::cib::Resource;
+use ringwright_cib::Resource;
 
 use super::Manager;
 use super::message::Hello;

@@ -354,7 +354,7 @@ impl Manager {
     /// Returns the limits on concurrent actions.
     fn limits(&self) -> Limits {
         let base = &self.shared.base;
-        let limit = options::count(base, "node-action-limit");
+        let limit = base.setting("node-action-limit").limit();
         let jobs = self.view.iter().flat_map(super::membership::View::jobs);
         let own = |jobs: u32| {
             if jobs == 0 {
@@ -364,11 +364,11 @@ impl Manager {
             }
         };
         Limits {
-            all: options::count(base, "batch-limit"),
+            all: base.setting("batch-limit").limit(),
             nodes: jobs
                 .map(|(node, jobs)| (node, limit.unwrap_or_else(|| own(jobs))))
                 .collect(),
-            migrations: options::count(base, "migration-limit"),
+            migrations: base.setting("migration-limit").limit(),
         }
     }
 

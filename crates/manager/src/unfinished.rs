@@ -9,12 +9,12 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use ringwright_cib::primitive::base_id;
 use serde::{Deserialize, Serialize};
 
 use super::Manager;
 use super::graph::{Progress, Step, Transition, Work};
 use super::message::Message;
-use super::primitive::base_id;
 use crate::resource::Operation;
 use crate::{Instant, NodeId};
 

@@ -9,12 +9,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
-use ringwright_placement::cib::{Cib, Constraint, Location, Primitive};
-use ringwright_placement::{INFINITY, Options, Placement, Role, Verb, place};
+use ringwright_cib::primitive::{base_id, primitives, value};
+use ringwright_cib::{Cib, Constraint, INFINITY, Location, Primitive};
+use ringwright_placement::{Options, Placement, Role, Verb, place};
 
 use super::Manager;
 use super::owners::floating;
-use super::primitive::{base_id, primitives, value};
 use super::shared::SharedState;
 use super::status::{NodeStatus, Presence};
 

@@ -20,7 +20,7 @@ use crate::{Instant, NodeId, RingId};
 /// Starts each datagram. No frame of corosync starts with it.
 const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
 /// No lease is longer, so older promises don't matter.
-const REMEMBERED: Duration = super::options::TIME_MAX;
+const REMEMBERED: Duration = ringwright_cib::value::TIME_MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Datagram {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::history::Record;
 use super::status::Presence;
-use super::{Manager, options, refusals, unplugged, values};
+use super::{Manager, options, refusals, unplugged};
 
 impl Manager {
     /// Warnings about the configuration.
@@ -16,7 +16,10 @@ impl Manager {
         let mut warnings = refusals::warnings(&self.shared.base);
         let nodes = self.shared.nodes.values();
         let nodes: Vec<_> = nodes.map(|node| &*node.name).collect();
-        warnings.extend(values::unknown_hosts(self.shared.base.document(), &nodes));
+        warnings.extend(ringwright_cib::check::unknown_hosts(
+            self.shared.base.document(),
+            &nodes,
+        ));
         warnings.extend(self.leave_warning());
         warnings.extend(self.shared.namesake_warnings());
         warnings.extend(unplugged::warnings(&self.shared));

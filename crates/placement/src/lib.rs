@@ -12,7 +12,6 @@ extern crate alloc;
 mod action;
 mod arena;
 mod assign;
-pub mod cib;
 mod constraint;
 mod graph;
 mod outcome;
@@ -22,18 +21,15 @@ mod propagation;
 mod reason;
 mod release;
 mod rule;
-mod score;
 mod sort;
 mod state;
 mod summary;
-mod xml;
 
 /// Runs the examples of the guide as tests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/PLACEMENT.md")]
 struct Guide;
 
-pub use cib::Cib;
 pub use constraint::{IneffectiveConstraint, ineffective_constraints};
 pub use graph::{Graph, Instructions, Step};
 pub use overview::{NodeOverview, Overview, ResourceKind, ResourceOverview, overview};
@@ -42,9 +38,9 @@ pub use placement::{
 };
 pub use reason::{Cause, Reason};
 pub use release::Release;
-pub use score::{INFINITY, Score};
+pub use ringwright_cib::{self as cib, Cib};
+pub use rule::next_date;
 pub use state::Role;
-pub use xml::{Attrs, Diagnostic, Element, Place, Severity, Text, shared_text};
 
 /// The examples of the README are tests.
 #[cfg(doctest)]

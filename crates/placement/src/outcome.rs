@@ -5,10 +5,8 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::cib::{Cib, HistoryEntry, HistoryResource, NodeState};
-use crate::graph::Graph;
-use crate::graph::Step;
-use crate::xml::{Attrs, Text};
+use crate::cib::{Attrs, Cib, HistoryEntry, HistoryResource, NodeState, Text};
+use crate::graph::{Graph, Step};
 
 impl Graph {
     /// Returns a copy of the base with the status after all steps, except those that are [`stuck`](Self::stuck).

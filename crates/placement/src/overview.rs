@@ -5,10 +5,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
-use crate::cib::Cib;
+use crate::cib::{Cib, Text};
 use crate::placement::{Options, UnsupportedFeatures};
 use crate::state::{Cluster, Kind, NodeKind, Role};
-use crate::xml::Text;
 
 /// Nodes and resources of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,14 +4,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::cib::Cib;
 use crate::cib::value::leading_integer;
+use crate::cib::{Cib, Score, Text};
 use crate::graph::Graph;
 use crate::reason::{Cause, Reason};
 use crate::release::Release;
-use crate::score::Score;
 use crate::state::{Cluster, Role};
-use crate::xml::Text;
 
 /// Inputs besides the cluster information base.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

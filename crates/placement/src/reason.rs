@@ -3,8 +3,8 @@
 use alloc::string::ToString;
 use core::fmt;
 
-use crate::score::{Score, text};
-use crate::xml::Text;
+use crate::cib::score::text;
+use crate::cib::{Score, Text};
 
 /// A change to a node's score for a resource. All changes for the same resource and node add up, in order, to the score; without
 /// any, it is 0, or none if the cluster has `symmetric-cluster=false`.
@@ -145,7 +145,7 @@ impl fmt::Display for Reason {
 impl Reason {
     /// Returns the signed difference, or, with `=`, the new score.
     pub fn amount(&self) -> alloc::string::String {
-        let finite = |s: Score| s.abs() < crate::INFINITY;
+        let finite = |s: Score| s.abs() < crate::cib::INFINITY;
         match (self.before, self.after) {
             (_, None) => "excluded".to_string(),
             (before, Some(after)) if finite(after) && before.is_none_or(finite) => {

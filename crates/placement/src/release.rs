@@ -1,8 +1,7 @@
 //! The Pacemaker releases whose scheduler is reproduced, and how they differ.
 
-use crate::cib::Cib;
 use crate::cib::value::{parse_bool, version};
-use crate::score::{INFINITY, Score};
+use crate::cib::{Cib, INFINITY, Score};
 
 /// A Pacemaker release whose scheduler is reproduced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,10 +3,9 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-use ringwright_placement::INFINITY;
 use ringwright_placement::cib::{
     BuildError, Bundle, Cib, CibBuilder, Clone, Colocation, Expression, Group, HistoryEntry,
-    Location, Node, NvSet, Operation, Order, Primitive, ResourceSet, Rule, Ticket,
+    INFINITY, Location, Node, NvSet, Operation, Order, Primitive, ResourceSet, Rule, Ticket,
 };
 
 fn dummy(id: &str) -> Primitive {

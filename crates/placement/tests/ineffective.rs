@@ -1,10 +1,10 @@
 //! Constraints without effect are reported with the reason; others aren't.
 
 use ringwright_placement::cib::{
-    Cib, CibBuilder, Clone, Colocation, Constraint, Expression, Group, HistoryEntry, Location,
-    Order, Primitive, ResourceSet, Rule,
+    Cib, CibBuilder, Clone, Colocation, Constraint, Expression, Group, HistoryEntry, INFINITY,
+    Location, Order, Primitive, ResourceSet, Rule,
 };
-use ringwright_placement::{INFINITY, Options, ineffective_constraints, place};
+use ringwright_placement::{Options, ineffective_constraints, place};
 
 fn dummy(id: &str) -> Primitive {
     Primitive::new(id, "ocf:pacemaker:Dummy")

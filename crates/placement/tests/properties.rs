@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use ringwright_placement::cib::{
-    Clone, Colocation, Constraint, Group, HistoryEntry, Location, Order, Primitive, Resource,
+    Clone, Colocation, Constraint, Group, HistoryEntry, INFINITY, Location, Order, Primitive,
+    Resource,
 };
-use ringwright_placement::{Active, Cib, INFINITY, Options, active, place};
+use ringwright_placement::{Active, Cib, Options, active, place};
 
 const OPTIONS: Options = Options {
     release: None,

@@ -72,6 +72,35 @@ fn a_failed_start_moves_the_resource() {
 }
 
 #[test]
+fn a_failure_expires_in_every_spelling_of_its_timeout() {
+    for timeout in ["5", "5s", "5000ms", "PT5S"] {
+        let mut c = settled(3);
+        c.executor(1)
+            .false_results
+            .push((Operation::Start, ExitCode::Error));
+        let meta = format!(
+            "<meta_attributes id=\"a\"><nvpair id=\"t\" name=\"failure-timeout\" value=\"{timeout}\"/></meta_attributes><operations>"
+        );
+        c.change(
+            2,
+            configuration(&[], &ADDRESS.replace("<operations>", &meta)),
+        )
+        .unwrap();
+        c.until("placed", |c| {
+            c.holders("ClusterIP") == [2] && c.is_settled()
+        });
+        let failed = |c: &Cluster| {
+            c.manager(3).shared().nodes[&n(1)]
+                .attributes
+                .contains_key("fail-count-ClusterIP#start_0")
+        };
+        assert!(failed(&c), "{timeout}");
+        c.pass(Duration::from_secs(8));
+        assert!(!failed(&c), "{timeout}");
+    }
+}
+
+#[test]
 fn a_failed_monitor_restarts_the_resource() {
     let mut c = running();
     c.remove_resources(1);

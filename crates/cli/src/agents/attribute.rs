@@ -5,14 +5,14 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use clap::Parser;
+use ringwright_cib::edit::node::Values;
+use ringwright_cib::edit::value::{Owner, StoredValue, ValueLocation};
+use ringwright_cib::value::{Strictness, parse_duration, parse_score};
+use ringwright_cib::{INFINITY, Score};
 use ringwright_control::Request;
 use ringwright_control::resources::Change;
-use ringwright_placement::cib::parse_score;
-use ringwright_placement::{INFINITY, Score};
 
 use super::{CommandError, CommandResult, configuration, control, find, nodes, status};
-use crate::edit::node::Values;
-use crate::edit::value::{Owner, StoredValue, ValueLocation};
 
 const NOT_FOUND: &str = "Error performing operation: No such device or address";
 
@@ -348,19 +348,7 @@ impl Updater {
 
 /// Parses seconds, or a number with a unit.
 fn delay(text: &str) -> Option<Duration> {
-    let text = text.trim();
-    let unit = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(unit);
-    let number: u64 = number.parse().ok()?;
-    match unit.trim() {
-        "" | "s" | "sec" => Some(Duration::from_secs(number)),
-        "ms" | "msec" => Some(Duration::from_millis(number)),
-        "m" | "min" => Some(Duration::from_secs(number.saturating_mul(60))),
-        "h" | "hr" => Some(Duration::from_secs(number.saturating_mul(3600))),
-        _ => None,
-    }
+    parse_duration(text, Strictness::Documented)
 }
 
 /// Expands `value++` and `value+=N` in the new value of a transient attribute, as Pacemaker does.

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use clap::Parser;
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::escaped;
+use ringwright_cib::escaped;
+use ringwright_cib::primitive::base_id;
 use ringwright_placement::{
     NodeOverview, Options as Planning, Overview, ResourceKind, ResourceOverview, overview,
 };

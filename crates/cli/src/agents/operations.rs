@@ -4,9 +4,9 @@ use std::fmt::Write;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use ringwright_cib::HistoryEntry;
+use ringwright_cib::primitive::base_id;
 use ringwright_control::resources::Resource;
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::HistoryEntry;
 
 use super::{CommandResult, configuration, control};
 use crate::text::TIME;

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use clap::Parser;
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::{NvSet, Primitive, Resource};
+use ringwright_cib::edit::resource::{Relocation, ban, inside, set_utilization};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{NvSet, Primitive, Resource};
 
 use super::{CommandError, CommandResult, configuration, control, operations, status};
-use crate::edit::resource::{Relocation, ban, inside, set_utilization};
 
 /// Options of `crm_resource`.
 #[derive(Debug, Parser)]

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::alert::{self, Kind};
 use ringwright_command::Failure;
 
 use super::Outcome;
 use crate::configuration::Configuration;
-use crate::edit::alert::{self, Kind};
 use crate::text;
 
 /// Configure the programs that Pacemaker runs on cluster events, with the syntax of `pcs alert`

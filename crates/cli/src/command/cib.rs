@@ -5,12 +5,11 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use ringwright_command::Failure;
-use ringwright_placement::Cib as Document;
+use ringwright_cib::edit::{EditError, EditResult};
+use ringwright_cib::{Cib as Document, crm};
 
 use super::{Outcome, validate};
 use crate::configuration::{Configuration, Target};
-use crate::crm;
 use crate::place::input;
 use crate::text;
 
@@ -119,7 +118,7 @@ impl Cib {
             } => {
                 let mut cib = of.read()?;
                 if configuration {
-                    cib.status = ringwright_placement::cib::Status::default();
+                    cib.status = ringwright_cib::Status::default();
                 }
                 write!(out, "{}", cib.to_xml())?;
             }
@@ -160,7 +159,7 @@ impl Cib {
     }
 }
 
-fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> Result<(), Failure> {
+fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> EditResult {
     let before = cib.clone();
     if replace {
         *cib = Document {
@@ -178,13 +177,13 @@ fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> Result<()
 }
 
 /// Refuses errors that are new in `after`.
-pub(super) fn check(before: &Document, after: &Document) -> Result<(), Failure> {
-    let errors = validate::new_errors(before, after)?;
+pub(super) fn check(before: &Document, after: &Document) -> EditResult {
+    let errors = validate::new_errors(before, after).map_err(EditError::new)?;
     if errors.is_empty() {
         return Ok(());
     }
     let all = errors.join("\n");
-    Err(Failure::new(format!(
+    Err(EditError::new(format!(
         "{all}\nnothing was changed; --force does it anyway"
     )))
 }

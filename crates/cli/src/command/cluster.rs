@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::{EditError, section};
 use ringwright_command::Failure;
 
 use super::Outcome;
 use super::cib::{check, version};
 use crate::configuration::{Configuration, Target};
-use crate::edit::section;
 use crate::place::input;
 
 /// Get and change the whole configuration, with the syntax of `pcs cluster`
@@ -136,7 +136,7 @@ fn push(
     let sections = section::of_scope(scope.unwrap_or("configuration"))?;
     target.change(|cib| {
         if before.is_none() && scope.is_none() && !force && version(&after) < version(cib) {
-            return Err(Failure::new(
+            return Err(EditError::new(
                 "the file is older than the configuration, and would undo later changes; `diff-against=ORIGINAL` keeps them, --force pushes it anyway",
             ));
         }

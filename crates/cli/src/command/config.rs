@@ -4,11 +4,11 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::Args;
+use ringwright_cib::edit::{fencing, property};
 use ringwright_command::Failure;
 
 use super::Outcome;
 use crate::configuration::Configuration;
-use crate::edit::{fencing, property};
 use crate::text;
 
 /// Show the whole configuration, like `pcs config`

@@ -4,11 +4,12 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use ringwright_placement::{Cib, Options, ineffective_constraints};
+use ringwright_cib::Cib;
+use ringwright_cib::edit::{EditResult, colocation, constraint, location, order, ticket};
+use ringwright_placement::{Options, ineffective_constraints};
 
 use super::Outcome;
 use crate::configuration::Configuration;
-use crate::edit::{EditResult, colocation, constraint, location, order, ticket};
 use crate::text;
 
 /// Set the location, colocation and order of resources, with the syntax of `pcs constraint`
@@ -183,7 +184,7 @@ impl ShowArgs {
 }
 
 /// Returns true if a constraint names one of the words after `resources` or `nodes`, or if there are none.
-fn is_selected(constraint: &ringwright_placement::cib::Constraint, words: &[&str]) -> bool {
+fn is_selected(constraint: &ringwright_cib::Constraint, words: &[&str]) -> bool {
     let names: &[&str] = match words.first() {
         Some(&"nodes") => &["node"],
         _ => &["rsc", "rsc-pattern"],

@@ -3,11 +3,11 @@
 use std::io::Write;
 
 use clap::Args;
+use ringwright_cib::edit::defaults::{DefaultsKind, change};
 use ringwright_command::Failure;
 
 use super::validate::warn_of_unknown;
 use crate::configuration::Configuration;
-use crate::edit::defaults::{DefaultsKind, change};
 use crate::text;
 
 #[derive(Debug, Args)]

@@ -4,15 +4,16 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
+use ringwright_cib::Cib;
+use ringwright_cib::edit::EditResult;
+use ringwright_cib::edit::resource::{self, Relocation};
+use ringwright_cib::primitive::base_id;
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::NodeState;
-use ringwright_node::manager::base_id;
-use ringwright_placement::{Cib, Options, Role, Verb, active, place};
+use ringwright_placement::{Options, Role, Verb, active, place};
 
 use crate::configuration::Target;
-use crate::edit::EditResult;
-use crate::edit::resource::{self, Relocation};
 
 /// Default time limit of a move, in seconds.
 const MOVE_MAX: u64 = 600;

@@ -6,11 +6,13 @@ use std::io::Write;
 use std::path::Path;
 
 use clap::Args;
-use ringwright_command::{Failure, near, width, wrapped};
-use ringwright_linux::agent::{MetaData, Parameter, Paths};
+use ringwright_cib::agent::{MetaData, Parameter};
+use ringwright_cib::edit::create;
+use ringwright_cib::near;
+use ringwright_command::{Failure, width, wrapped};
+use ringwright_linux::agent::Paths;
 
 use super::validate::describe;
-use crate::edit::create;
 
 /// Agents to list.
 #[derive(Debug, Args)]

@@ -6,15 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::{self, ExitCode};
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::node::{Switch, Values, set, switch};
+use ringwright_cib::edit::pairs;
+use ringwright_cib::{self as cib, Cib, NvSet};
 use ringwright_command::Failure;
 use ringwright_daemon::{EXIT_STATUSES, Options, status};
-use ringwright_placement::Cib;
-use ringwright_placement::cib::{self, NvSet};
 
 use super::{Outcome, utilization};
 use crate::configuration::{Configuration, Target};
-use crate::edit::node::{Switch, Values, set, switch};
-use crate::edit::pairs;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -4,11 +4,11 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::{pairs, property};
 use ringwright_command::Failure;
 
 use super::Outcome;
 use crate::configuration::Configuration;
-use crate::edit::{pairs, property};
 
 /// Set and list cluster options
 #[derive(Debug, Args)]

@@ -4,12 +4,16 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::create::{Create, check_parameters, check_unique, create};
+use ringwright_cib::edit::defaults::DefaultsKind;
+use ringwright_cib::edit::pairs::{self, Pair};
+use ringwright_cib::edit::{EditResult, fencing, meta, operation, resource, tag};
+use ringwright_cib::primitive::{agent_of, base_id};
+use ringwright_cib::{self as cib, Cib};
 use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{self, NodeState};
-use ringwright_node::manager::{agent_of, base_id};
-use ringwright_placement::{Cib, cib};
 
 use super::Outcome;
 use super::defaults::Defaults;
@@ -20,10 +24,6 @@ use super::structure::{Structure, check_promotable};
 use super::utilization::Utilization;
 use super::validate::{describe, warn_of_unknown};
 use crate::configuration::{Configuration, Target, parsed};
-use crate::edit::create::{Create, check_parameters, check_unique, create};
-use crate::edit::defaults::DefaultsKind;
-use crate::edit::pairs::Pair;
-use crate::edit::{EditResult, fencing, meta, operation, pairs, resource, tag};
 use crate::text;
 
 /// Create and control resources, with the syntax of `pcs resource`
@@ -349,7 +349,7 @@ impl CreateArgs {
             if wanted.force {
                 return Ok(());
             }
-            resource::check_address(cib, &wanted.id)
+            super::validate::check_address(cib, &wanted.id)
         })?;
         warn_of_unknown(&wanted.meta);
         let has_host_parameters = wanted
@@ -550,7 +550,7 @@ impl Update {
             if values.force {
                 return Ok(());
             }
-            resource::check_address(cib, id)
+            super::validate::check_address(cib, id)
         })?;
         warn_of_unknown(&meta);
         Ok(())

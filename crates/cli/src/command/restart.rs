@@ -4,18 +4,18 @@ use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
+use ringwright_cib::edit::EditResult;
+use ringwright_cib::edit::resource::{self, Relocation};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{Cib, Resource};
 use ringwright_command::Failure;
 use ringwright_control::resources::Resources;
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::Resource;
-use ringwright_placement::{Cib, Options, ResourceOverview, overview};
+use ringwright_placement::{Options, ResourceOverview, overview};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::time::sleep;
 
 use crate::configuration::Configuration;
-use crate::edit::EditResult;
-use crate::edit::resource::{self, Relocation};
 
 /// Number of status queries per second.
 const POLLS_PER_SECOND: u32 = 5;

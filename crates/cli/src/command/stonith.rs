@@ -4,10 +4,13 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::EditError;
+use ringwright_cib::edit::defaults::DefaultsKind;
+use ringwright_cib::edit::fencing::{self, Levels};
 use ringwright_command::Failure;
+use ringwright_control::Request;
 use ringwright_control::client::Control;
-use ringwright_control::resources::NodeState;
-use ringwright_control::{Request, resources};
+use ringwright_control::resources::{self, NodeState};
 
 use super::Outcome;
 use super::defaults::Defaults;
@@ -15,8 +18,6 @@ use super::installed::{Agents, Description};
 use super::resource::{CreateArgs, DeleteArgs, ResourceArgs, ShowArgs, Update, Values};
 use super::structure::Op;
 use crate::configuration::Configuration;
-use crate::edit::defaults::DefaultsKind;
-use crate::edit::fencing::{self, Levels};
 
 /// The attribute of a node that is to be fenced, as in Pacemaker.
 const TERMINATE: &str = "terminate";
@@ -360,7 +361,7 @@ impl Level {
             } => {
                 let levels = Levels::read(Some(level), &words)?;
                 configuration.change(|cib| match fencing::remove_levels(cib, &levels) {
-                    0 => Err(Failure::new(format!("there is no such level {level}"))),
+                    0 => Err(EditError::new(format!("there is no such level {level}"))),
                     _ => Ok(()),
                 })
             }
@@ -371,7 +372,7 @@ impl Level {
                 // As in pcs, it is an error only after `target` or `stonith` if there are none.
                 let levels = Levels::read(None, &words)?;
                 configuration.change(|cib| match fencing::remove_levels(cib, &levels) {
-                    0 if words.len() > 1 => Err(Failure::new("there is no such level")),
+                    0 if words.len() > 1 => Err(EditError::new("there is no such level")),
                     _ => Ok(()),
                 })
             }

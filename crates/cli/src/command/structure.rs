@@ -3,16 +3,16 @@
 use std::io::Write;
 
 use clap::Subcommand;
+use ringwright_cib::Cib;
+use ringwright_cib::edit::create::{CloneOptions, Create, GroupPosition};
+use ringwright_cib::edit::defaults::DefaultsKind;
+use ringwright_cib::edit::{EditError, group, operation, pairs, resource, tag};
+use ringwright_cib::primitive::agent_of;
 use ringwright_command::Failure;
-use ringwright_node::manager::agent_of;
-use ringwright_placement::Cib;
 
 use super::defaults::Defaults;
 use super::validate::{describe, warn_of_unknown};
 use crate::configuration::{Configuration, Target};
-use crate::edit::create::{CloneOptions, Create, GroupPosition};
-use crate::edit::defaults::DefaultsKind;
-use crate::edit::{group, operation, pairs, resource, tag};
 
 /// These are commands of `ringwright resource`.
 #[derive(Debug, Subcommand)]
@@ -286,7 +286,7 @@ impl Op {
                 configuration.change(|cib| match (&name, operation::owner(cib, &id)) {
                     (Some(name), _) => operation::delete(cib, &id, name, &options),
                     (None, Some(owner)) => operation::delete(cib, &owner, &id, &[]),
-                    (None, None) => Err(Failure::new(format!("no operation `{id}`"))),
+                    (None, None) => Err(EditError::new(format!("no operation `{id}`"))),
                 })
             }
             Self::Defaults(defaults) => defaults.run(DefaultsKind::Operations),

@@ -4,10 +4,10 @@ use std::io::Write;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use ringwright_cib::edit::tag::{self, Change};
 
 use super::Outcome;
 use crate::configuration::Configuration;
-use crate::edit::tag::{self, Change};
 
 /// Name several resources at once, with the syntax of `pcs tag`
 ///

@@ -3,11 +3,11 @@
 use std::io::Write;
 
 use clap::Args;
+use ringwright_cib::NvSet;
+use ringwright_cib::edit::{find, pairs, resource};
 use ringwright_command::Failure;
-use ringwright_placement::cib::NvSet;
 
 use crate::configuration::Configuration;
-use crate::edit::{find, pairs, resource};
 
 #[derive(Debug, Args)]
 pub(super) struct Utilization {

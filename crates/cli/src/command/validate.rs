@@ -2,20 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_command::{Failure, near};
+use ringwright_cib::agent::{Agent, Class, MetaData};
+use ringwright_cib::edit::create::check_parameters;
+use ringwright_cib::edit::pairs::Pair;
+use ringwright_cib::edit::{EditError, EditResult, find, operation, property};
+use ringwright_cib::options::{OptionError, check_meta, check_option, defaults, meta_names};
+use ringwright_cib::primitive::{agent_of, base_id};
+use ringwright_cib::{Attrs, Cib, Constraint, Expression, Primitive, Resource, Rule, near};
+use ringwright_command::Failure;
 use ringwright_linux::LinuxExecutor;
-use ringwright_linux::agent::MetaData;
-use ringwright_node::manager::{
-    OptionError, agent_of, base_id, check_meta, check_option, meta_names, option_names,
-};
-use ringwright_node::resource::{Agent, Class};
-use ringwright_placement::Cib;
-use ringwright_placement::cib::{Constraint, Expression, Primitive, Resource, Rule};
-
-use crate::edit::create::check_parameters;
-use crate::edit::pairs::Pair;
-use crate::edit::resource::check_address;
-use crate::edit::{find, operation, property};
+use ringwright_linux::address::AddressSpec;
 
 /// Returns the errors that are new in `after`, one per line.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
@@ -42,9 +38,7 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
         }
         if let Some(Some(described)) = described.get(&name) {
             let checked = check_parameters(id, &agent, &parameters(primitive), described, true);
-            lines.extend(error_lines(
-                checked.and_then(|()| check_address(&mut after.clone(), id)),
-            ));
+            lines.extend(error_lines(checked.and_then(|()| check_address(after, id))));
         }
     }
     let known = property::list(before);
@@ -54,7 +48,7 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
     {
         // Agents keep values of their own there.
         if check_option(name, value) == Err(OptionError::Unknown) {
-            let near = near::suggest(name, option_names());
+            let near = near::suggest(name, defaults().map(|(name, _)| name));
             anstream::eprintln!("warning: unknown cluster option `{name}`{near}: it has no effect");
         }
     }
@@ -88,7 +82,7 @@ fn operation_errors(primitive: &Primitive) -> impl Iterator<Item = String> {
     })
 }
 
-fn error_lines(checked: Result<(), Failure>) -> Option<String> {
+fn error_lines(checked: EditResult) -> Option<String> {
     let text = checked.err()?.to_string();
     let lines = text.lines().filter(|line| !line.starts_with("--force"));
     Some(lines.collect::<Vec<_>>().join("\n"))
@@ -191,5 +185,60 @@ pub(super) fn describe(agent: &Agent, force: bool) -> Result<Option<MetaData>, F
         Err(error) => Err(Failure::new(format!(
             "{agent}: {error}; --force adds the resource anyway"
         ))),
+    }
+}
+
+/// Refuses parameters with which a floating address can't start. Other agents check their parameters themselves.
+pub(super) fn check_address(cib: &Cib, id: &str) -> EditResult {
+    let Some(agent) = agent_of(cib, id).filter(Agent::is_address) else {
+        return Ok(());
+    };
+    // With several sets, rules may decide which one applies.
+    let Some([set]) = find::primitives(cib)
+        .into_iter()
+        .find(|it| it.attrs.id() == id)
+        .map(|it| &*it.params)
+    else {
+        return Ok(());
+    };
+    let pair = |pair: &Attrs| Some((pair.get("name")?.to_owned(), pair.get("value")?.to_owned()));
+    match AddressSpec::from_parameters(&set.pairs.iter().filter_map(pair).collect()) {
+        Ok(_) => Ok(()),
+        Err(error) => Err(EditError::new(format!(
+            "`{id}` has invalid parameters for {agent}:\n  {error}\n--force does it anyway"
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_cib::Primitive;
+
+    use super::*;
+
+    #[test]
+    fn invalid_address_parameters_are_refused() {
+        let refused = |agent, line: &str| {
+            let pairs = line.split(' ').filter_map(|it| it.split_once('='));
+            let ip = pairs.fold(Primitive::new("ip", agent), |ip, (name, value)| {
+                ip.param(name, value)
+            });
+            let cib = Cib::builder().resource(ip).build().unwrap();
+            check_address(&cib, "ip").err().map(|it| it.to_string())
+        };
+        let address = "ocf:heartbeat:IPaddr2";
+        assert_eq!(
+            refused(address, "ip=10.0.0.9 cidr_netmask=24 broadcast=+"),
+            None
+        );
+        assert_eq!(
+            refused(address, "ip=10.0.0.9 broadcast=everybody").unwrap(),
+            "`ip` has invalid parameters for ocf:heartbeat:IPaddr2:\n  broadcast=everybody: expected an IPv4 address, + or -\n\
+             --force does it anyway"
+        );
+        assert!(refused(address, "ip=10.0.0.9 preferred_lft=long").is_some());
+        assert_eq!(refused(address, "ip=fd00::9 cidr_netmask=64"), None);
+        // Other agents check their parameters themselves.
+        assert_eq!(refused("ocf:p:t", "ip=none"), None);
     }
 }

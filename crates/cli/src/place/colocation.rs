@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::{Cib, Colocation, Constraint, Order, Resource, ResourceSet};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{Cib, Colocation, Constraint, Order, Resource, ResourceSet};
 use ringwright_placement::{IneffectiveConstraint, Overview, ResourceKind};
 
 /// One side of a colocation.

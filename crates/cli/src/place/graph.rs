@@ -36,7 +36,7 @@ pub(super) fn name(step: &Step) -> String {
 pub(super) mod label {
     //! Names in the format of Pacemaker's tools.
 
-    use ringwright_placement::{INFINITY, ScoreEntry, Step};
+    use ringwright_placement::{ScoreEntry, Step};
 
     /// Formats a step: `RSC_TASK_INTERVAL NODE`, `stonith-HOW NODE`, `do_shutdown NODE`.
     pub(in crate::place) fn step(step: &Step) -> String {
@@ -64,10 +64,6 @@ pub(super) mod label {
 
     /// Formats a number; the limits are infinite.
     pub(in crate::place) fn number(score: i32) -> String {
-        match score {
-            INFINITY.. => "INFINITY".into(),
-            s if s <= -INFINITY => "-INFINITY".into(),
-            s => s.to_string(),
-        }
+        ringwright_cib::score::text(score)
     }
 }

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
 use memmap2::{Advice, MmapMut};
+use ringwright_cib::{Cib, Diagnostic, Resource};
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
-use ringwright_placement::cib::Resource;
-use ringwright_placement::{Cib, Diagnostic, UnsupportedFeatures};
+use ringwright_placement::UnsupportedFeatures;
 
 use super::{UNUSABLE, unusable};
 

@@ -59,7 +59,7 @@ fn place(active: &Active) -> Value {
 }
 
 fn change(change: &Change) -> Value {
-    let node = |node: &Option<ringwright_placement::Text>| node.as_ref().map(ToString::to_string);
+    let node = |node: &Option<ringwright_cib::Text>| node.as_ref().map(ToString::to_string);
     if change.verb == Verb::Fence {
         return json!({
             "action": "fence",

@@ -18,11 +18,11 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
+use ringwright_cib::{Cib, EventError};
 use ringwright_command::Failure;
 use ringwright_control::client::Control;
-use ringwright_placement::cib::EventError;
 use ringwright_placement::{
-    Cib, IneffectiveConstraint, Options, Overview, Placement, Release, UnsupportedFeatures,
+    IneffectiveConstraint, Options, Overview, Placement, Release, UnsupportedFeatures,
     ineffective_constraints, overview, place,
 };
 

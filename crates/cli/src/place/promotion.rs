@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::{Constraint, Expression, Location, Resource, Rule};
-use ringwright_placement::{Attrs, Cib, Overview, Role, active};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{Attrs, Cib, Constraint, Expression, Location, Resource, Rule};
+use ringwright_placement::{Overview, Role, active};
 
 use super::colocation::{is_promotable, top_level};
 use super::{GOOD, Placed, TITLE};

@@ -2,18 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use ringwright_command::Failure;
-use ringwright_node::manager::{UNPLUGGED_BAN, base_id};
-use ringwright_placement::cib::{Constraint, Primitive, Resource, TicketState, parse_bool};
-use ringwright_placement::{
-    Attrs, Cause, Cib, INFINITY, NodeOverview, Reason, ResourceOverview, Score,
-};
+use ringwright_cib::edit::node::{Switch, switch};
+use ringwright_cib::edit::{EditError, EditResult, constraint, location, property, resource};
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::value::{is_true, parse_bool};
+use ringwright_cib::{Attrs, Cib, Constraint, INFINITY, Primitive, Resource, Score, TicketState};
+use ringwright_node::manager::UNPLUGGED_BAN;
+use ringwright_placement::{Cause, NodeOverview, Reason, ResourceOverview};
 
 use super::colocation::top_level;
 use super::graph::label;
 use super::{Overview, Placed};
-use crate::edit::node::{Switch, switch};
-use crate::edit::{constraint, location, property, resource};
 
 /// Maximum number of resources considered: the resource itself and those tied to it by constraints.
 const RELATED_MAX: usize = 8;
@@ -21,7 +20,7 @@ const RELATED_MAX: usize = 8;
 /// Maximum number of constraints whose deletion is tried as a last resort.
 const LAST_RESORTS_MAX: usize = 32;
 
-type Edit = Box<dyn Fn(&mut Cib) -> Result<(), Failure>>;
+type Edit = Box<dyn Fn(&mut Cib) -> EditResult>;
 
 /// A change, and the command that makes it.
 pub(super) struct Remedy {
@@ -38,7 +37,7 @@ impl Remedy {
     fn new(
         what: impl Into<String>,
         command: &str,
-        edit: impl Fn(&mut Cib) -> Result<(), Failure> + 'static,
+        edit: impl Fn(&mut Cib) -> EditResult + 'static,
     ) -> Self {
         Self {
             what: what.into(),
@@ -186,8 +185,8 @@ fn of_node(node: &NodeOverview) -> Vec<Remedy> {
         let command = format!("cluster start {name}");
         all.push(Remedy::new(format!("start {name}"), &command, move |cib| {
             // Discards its previous operations and failures.
-            cib.node_down(&up).map_err(Failure::new)?;
-            cib.node_up(&up).map_err(Failure::new)
+            cib.node_down(&up).map_err(EditError::new)?;
+            cib.node_up(&up).map_err(EditError::new)
         }));
     }
     all.extend(of_modes(node));
@@ -307,7 +306,7 @@ fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
     }
     let migrates = |it: &&Primitive| {
         let mut meta = it.meta.iter();
-        meta.find_map(|set| set.get("allow-migrate")) == Some("true")
+        is_true(meta.find_map(|set| set.get("allow-migrate")))
     };
     for migrating in primitives(outer).into_iter().filter(migrates) {
         let id = migrating.attrs.id().to_owned();

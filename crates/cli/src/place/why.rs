@@ -2,11 +2,11 @@
 
 use std::io::{self, Write};
 
+use ringwright_cib::edit::constraint::naming;
+use ringwright_cib::{INFINITY, Resource, Score};
 use ringwright_command::Failure;
-use ringwright_placement::cib::Resource;
 use ringwright_placement::{
-    INFINITY, IneffectiveConstraint, NodeOverview, Overview, Reason, ResourceKind,
-    ResourceOverview, Score, Verb,
+    IneffectiveConstraint, NodeOverview, Overview, Reason, ResourceKind, ResourceOverview, Verb,
 };
 
 use super::colocation::{missing_colocations, top_level};
@@ -14,7 +14,6 @@ use super::graph::{label, name};
 use super::status::condition;
 use super::text::{self, LACKS_FENCING};
 use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, promotion};
-use crate::edit::constraint::naming;
 
 /// Explains a resource and its members: each node's score and its reasons, how the node was chosen, and what each action depends
 /// on.

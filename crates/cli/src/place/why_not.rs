@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write};
 
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::{Cib, INFINITY, Resource};
 use ringwright_command::Failure;
-use ringwright_node::manager::base_id;
-use ringwright_placement::cib::Resource;
-use ringwright_placement::{Cib, INFINITY, Options, Overview, Role, active};
+use ringwright_placement::{Options, Overview, Role, active};
 
 use super::colocation::{is_promotable, top_level};
 use super::remedy::{Remedy, all, last_resorts, preference};

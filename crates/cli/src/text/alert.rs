@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use anstyle::Style;
-use ringwright_placement::{Cib, Element};
+use ringwright_cib::{Cib, Element};
 
 const TITLE: Style = Style::new().bold();
 

@@ -6,13 +6,12 @@ use std::fmt::{self, Display, Write};
 use anstyle::{AnsiColor, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
-use ringwright_command::counted;
+use ringwright_cib::primitive::base_id;
+use ringwright_command::{self as failure, counted};
 use ringwright_control::resources::{Changing, Cib, ClusterNode, Failure, NodeState, Resources};
-use ringwright_node::manager::base_id;
 use ringwright_placement::{Options, ResourceKind, ResourceOverview, Role, overview};
 
 use super::reasons;
-use ringwright_command as failure;
 
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::Red.on_default();
@@ -114,7 +113,7 @@ pub(crate) fn node_attributes(text: &mut String, nodes: &[ClusterNode]) {
 }
 
 /// Lists the constraints of `move` and `ban`, which remain until they are cleared.
-fn leftover_constraints(cib: &ringwright_placement::Cib) -> String {
+fn leftover_constraints(cib: &ringwright_cib::Cib) -> String {
     let mut text = String::new();
     for constraint in &cib.constraints {
         let attrs = constraint.attrs();
@@ -138,8 +137,8 @@ fn leftover_constraints(cib: &ringwright_placement::Cib) -> String {
     text
 }
 
-fn parsed(cib: &Cib) -> Result<ringwright_placement::Cib, failure::Failure> {
-    let parsed = ringwright_placement::Cib::parse("cib.xml", &cib.xml);
+fn parsed(cib: &Cib) -> Result<ringwright_cib::Cib, failure::Failure> {
+    let parsed = ringwright_cib::Cib::parse("cib.xml", &cib.xml);
     parsed
         .map(|parsed| parsed.cib)
         .map_err(failure::Failure::new)

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use ringwright_placement::cib::{Cib, Constraint, Location, ResourceSet};
+use ringwright_cib::value::parse_bool;
+use ringwright_cib::{Cib, Constraint, Location, ResourceSet};
 
 use super::outline::{Outline, identified};
 use super::rule::{given, sorted};
@@ -127,7 +128,7 @@ fn line(constraint: &Constraint) -> String {
                 part("then-action", "start"),
                 part("then", "?"),
             );
-            if attrs.get("symmetrical") == Some("false") {
+            if attrs.get("symmetrical").and_then(parse_bool) == Some(false) {
                 line += " (non-symmetrical)";
             }
             if let Some(value) = attrs.get("require-all") {
@@ -158,7 +159,7 @@ fn line(constraint: &Constraint) -> String {
 }
 
 /// Formats the attributes that are set, each in brackets.
-fn bracketed(attrs: &ringwright_placement::Attrs, between: &str, names: &[&str]) -> String {
+fn bracketed(attrs: &ringwright_cib::Attrs, between: &str, names: &[&str]) -> String {
     let one = |name: &&str| Some(format!(" ({name}{between}{})", attrs.get(name)?));
     names.iter().filter_map(one).collect()
 }

@@ -1,7 +1,6 @@
 //! Formats configured resources like `pcs resource config`.
 
-use ringwright_placement::cib::{NvSet, Operation, Primitive, Resource};
-use ringwright_placement::{Attrs, Cib};
+use ringwright_cib::{Attrs, Cib, NvSet, Operation, Primitive, Resource};
 
 use super::outline::Outline;
 use super::rule::given;

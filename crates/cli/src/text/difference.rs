@@ -1,8 +1,7 @@
 //! Compares two configurations with a unified diff of their XML.
 
 use anstyle::{AnsiColor, Style};
-use ringwright_placement::Cib;
-use ringwright_placement::cib::Status;
+use ringwright_cib::{Cib, Status};
 use similar::TextDiff;
 
 const REMOVED: Style = AnsiColor::Red.on_default();

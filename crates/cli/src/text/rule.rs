@@ -1,7 +1,6 @@
 //! Formats rules like `pcs constraint config --full`.
 
-use ringwright_placement::Attrs;
-use ringwright_placement::cib::{DateExpression, Expression, Rule};
+use ringwright_cib::{Attrs, DateExpression, Expression, Rule};
 
 use super::outline::Outline;
 

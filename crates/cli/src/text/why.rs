@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringwright_cib::Cib;
+use ringwright_cib::primitive::base_id;
 use ringwright_control::resources::{NodeState, Resources};
-use ringwright_node::manager::base_id;
 use ringwright_placement::{
-    Cause, Cib, NodeOverview, Options, Overview, Placement, Reason, ResourceKind, ResourceOverview,
+    Cause, NodeOverview, Options, Overview, Placement, Reason, ResourceKind, ResourceOverview,
     Role, overview, place,
 };
 
@@ -195,9 +196,7 @@ impl View<'_> {
     }
 
     fn is_set(&self, option: &str) -> bool {
-        let mut sets = self.cib.crm_config.iter();
-        let value = sets.find_map(|set| set.get(option));
-        value.is_some_and(|value| ["true", "yes", "on", "y", "1"].contains(&&*value.to_lowercase()))
+        self.cib.setting(option).is_on()
     }
 
     /// Describes a start that is in progress or delayed.

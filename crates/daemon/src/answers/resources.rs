@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use ringwright_cib::primitive::base_id;
+use ringwright_cib::value::is_true;
 use ringwright_control::report::Links;
 use ringwright_control::resources::{
     Change, Changing, Cib, ClusterNode, DescribedEvent, Failure, Lease, NodeState, Nodes,
@@ -212,7 +214,7 @@ fn nodes(node: &Node, manager: &Manager, links: &Links) -> Vec<ClusterNode> {
         let configured = cib.nodes.iter().find(|node| node.attrs.id() == id);
         let values = configured.into_iter().flat_map(|node| &node.attributes);
         let value = values.into_iter().find_map(|set| set.get(option));
-        value.is_some_and(|value| matches!(value, "on" | "true" | "yes" | "1"))
+        is_true(value)
     };
     let state = |id: NodeId| {
         if manager.members().contains(&id) {
@@ -321,7 +323,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     }
     for found in active(&cib, &options).unwrap_or_default() {
         let id = found.resource.to_string();
-        let plain = manager::base_id(&id);
+        let plain = base_id(&id);
         let place = list.iter().position(|r| r.id == id || r.id == plain);
         let place = place.unwrap_or_else(|| {
             list.push(Resource {
@@ -340,7 +342,7 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
         }
     }
     for (resource, changing) in changes(manager, name) {
-        let plain = manager::base_id(resource);
+        let plain = base_id(resource);
         let mut all = list.iter_mut();
         if let Some(found) = all.find(|r| r.id == resource || r.id == plain) {
             found.changing = Some(changing);
@@ -397,8 +399,8 @@ fn changes<'a>(
 }
 
 /// Returns every primitive with its agent, in document order.
-fn configured(resources: &[ringwright_placement::cib::Resource]) -> Vec<(String, String)> {
-    use ringwright_placement::cib::{Primitive, Resource};
+fn configured(resources: &[ringwright_cib::Resource]) -> Vec<(String, String)> {
+    use ringwright_cib::{Primitive, Resource};
     fn id_and_agent(primitive: &Primitive) -> (String, String) {
         let parts = ["class", "provider", "type"].map(|name| primitive.attrs.get(name));
         let parts: Vec<_> = parts.into_iter().flatten().collect();

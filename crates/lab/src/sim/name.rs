@@ -1,6 +1,7 @@
 //! Finds scenarios and kinds of schedules by name or prefix.
 
-use ringwright_command::{Failure, near};
+use ringwright_cib::near;
+use ringwright_command::Failure;
 use ringwright_sims::Implementation;
 use ringwright_sims::scenario::{self, Scenario};
 use ringwright_sims::schedule::Schedule;

@@ -3,17 +3,13 @@
 mod environment;
 mod fence;
 mod lsb;
-mod metadata;
 mod ocf;
 mod outcome;
 mod paths;
 mod process;
 mod systemd;
-mod validate;
 
-pub use metadata::{ActionHint, MetaData, MetaDataError, Parameter, duration};
 pub use paths::Paths;
-pub use validate::{InvalidParameter, InvalidReason};
 
 pub(crate) use fence::FenceAgents;
 use ringwright_node::resource::{

@@ -2,9 +2,9 @@
 
 use core::fmt;
 
+use ringwright_cib::value::parse_bool;
 use serde::{Deserialize, Serialize};
 
-use super::super::options::parse_bool;
 use super::super::status::Presence;
 use super::super::{SharedState, Situation};
 use crate::NodeId;

@@ -17,7 +17,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use ringwright_placement::cib::Cib;
+use ringwright_cib::Cib;
+use ringwright_cib::options::Setting;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
@@ -33,24 +34,16 @@ use super::graph::Work;
 use super::io::{Event, Output};
 use super::local::GRACE;
 use super::message::{InFlight, Message};
-use super::options;
 use super::status::Presence;
 use super::{Manager, Situation, intent, refusals};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
 use crate::{Instant, NodeId};
 use sequence::{FenceSequence, Next};
 
-/// Default timeout of a fence agent: Pacemaker's `stonith-timeout`.
-const TIMEOUT: Duration = Duration::from_mins(1);
 /// Maximum pause between attempts. Pauses start at a second and double.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-/// After this many attempts, fencing is only retried when something changes or at the next recheck: Pacemaker's
-/// `stonith-max-attempts`.
-const ATTEMPTS: usize = 10;
 /// Failure of a fencing whose devices report success while the node is still online. The machine may be about to go down.
 const STILL_HEARD: &str = "its devices report success, but it is still online";
-/// Time for nodes that were never seen to appear before they are fenced: Pacemaker's `dc-deadtime`.
-const UNSEEN: Duration = Duration::from_secs(20);
 /// A node that sent something from outside the ring within this time is alive and trying to rejoin.
 const CALL_VALID: Duration = Duration::from_secs(1);
 /// Maximum time for a live node to rejoin before it is fenced after all: its resources run nowhere in the meantime.
@@ -182,7 +175,7 @@ fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
         .get(&target)
         .is_none_or(|status| status.presence == Presence::Unseen)
     {
-        return options::time(base, "dc-deadtime", UNSEEN);
+        return base.setting("dc-deadtime").time();
     }
     if situation.heard.contains(&target) || situation.members.len() * 2 > all {
         return Duration::ZERO;
@@ -204,7 +197,7 @@ fn head_start(situation: &Situation<'_>, target: NodeId) -> Duration {
     if alike || !priorities.iter().any(is_most) {
         return Duration::ZERO;
     }
-    options::time(base, "priority-fencing-delay", Duration::ZERO)
+    base.setting("priority-fencing-delay").time()
 }
 
 /// Answers actions on a device's resource that need no agent. A device runs nowhere, so there is nothing to
@@ -224,9 +217,10 @@ pub(super) fn answer(action: &Action) -> Option<Outcome> {
 impl Plan {
     /// Returns the maximum time it may take.
     pub(super) fn time_limit(&self) -> Duration {
-        let device = |device: &Device| device.time_limit(TIMEOUT) * 3 + device.delay("").1;
+        let timeout = Setting::new("stonith-timeout", None).time();
+        let device = |device: &Device| device.time_limit(timeout) * 3 + device.delay("").1;
         let all = self.levels.iter().flatten().map(device);
-        all.sum::<Duration>() + self.head_start + TIMEOUT
+        all.sum::<Duration>() + self.head_start + timeout
     }
 }
 
@@ -307,9 +301,7 @@ impl Manager {
             .get(&target)
             .map(|status| status.name.clone());
         let name = name.unwrap_or_default();
-        let timeout = options::time(&self.shared.base, "stonith-timeout", TIMEOUT);
-        // Zero would always fail.
-        let timeout = if timeout.is_zero() { TIMEOUT } else { timeout };
+        let timeout = self.shared.base.setting("stonith-timeout").period();
         let heard = self.hears(target);
         let (begun, late) = if heard {
             (self.now, Duration::ZERO)

@@ -5,10 +5,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::io::{AbandonReason, Event};
-use super::super::options::{self, RECHECK};
 use super::super::pause::backoff;
 use super::super::status::{Presence, Unfenced};
-use super::{ATTEMPTS, NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD};
+use super::{NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD};
 use crate::{Manager, NodeId};
 
 /// A member's report on a fencing that it carried out.
@@ -113,8 +112,11 @@ impl Manager {
     /// Counts a failure. Returns the pause before the next attempt.
     fn note_unfenced(&mut self, target: NodeId, failed: NotFenced) -> Duration {
         let base = &self.shared.base;
-        let recheck = options::time(base, "cluster-recheck-interval", RECHECK);
-        let most = options::count(base, "stonith-max-attempts").unwrap_or(ATTEMPTS);
+        let recheck = base.setting("cluster-recheck-interval").period();
+        let most = base
+            .setting("stonith-max-attempts")
+            .limit()
+            .unwrap_or(usize::MAX);
         let before = self
             .shared
             .unfenced
@@ -130,7 +132,7 @@ impl Manager {
         };
         self.shared.unfenced.insert(target, unfenced);
         if failed.nobody || failures as usize >= most {
-            return if recheck.is_zero() { RECHECK } else { recheck };
+            return recheck;
         }
         // A machine that goes down slowly must not be switched off again while it boots.
         let least = if is_done {

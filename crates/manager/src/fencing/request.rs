@@ -4,10 +4,10 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::super::Manager;
+use ringwright_cib::primitive::has_device;
+
 use super::super::graph::Work;
-use super::super::options;
-use super::super::primitive::has_device;
+use super::super::{Manager, options};
 use super::guard::{NotFencedReason, TERMINATE, is_requested, judge_online};
 use crate::NodeId;
 

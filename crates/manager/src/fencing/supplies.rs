@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 
 use super::super::device::Device;
 use super::super::message::Message;
-use super::super::{Manager, device, options};
-use super::{Fence, FenceSequence, FenceState, TIMEOUT};
+use super::super::{Manager, device};
+use super::{Fence, FenceSequence, FenceState};
 use crate::NodeId;
 
 impl Manager {
@@ -67,7 +67,7 @@ impl Manager {
                     .nodes
                     .get(&target)
                     .map(|status| status.name.clone());
-                let timeout = options::time(&self.shared.base, "stonith-timeout", TIMEOUT);
+                let timeout = self.shared.base.setting("stonith-timeout").period();
                 let fence = Fence {
                     id: self.local.next_attempt(),
                     step: None,

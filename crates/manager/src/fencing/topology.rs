@@ -4,8 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use ringwright_placement::Attrs;
-use ringwright_placement::cib::Cib;
+use ringwright_cib::{Attrs, Cib};
 
 /// Returns a node's levels in order, each with its index and the ids of its devices; `None` if none is configured for it. Levels that name
 /// the node take precedence over those that describe it by a pattern or an attribute. Of these, the first match applies.
@@ -60,8 +59,9 @@ pub(super) fn levels(cib: &Cib, target: &str) -> Option<BTreeMap<u32, Vec<String
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use alloc::format;
+
+    use super::*;
 
     fn devices_by_level(target: &str, levels_xml: &str) -> Option<Vec<Vec<String>>> {
         let text = format!(

@@ -5,13 +5,12 @@
 //! execution statuses. [`Renewal`] and [`Fencing`] cover the two requests that aren't actions on a resource.
 
 mod action;
-mod agent;
 mod fencing;
 mod lease;
 mod outcome;
 
 pub use action::{Action, AttemptId, Operation, UnknownOperation};
-pub use agent::{Agent, AgentError, Class};
 pub use fencing::{FenceOperation, Fencing};
 pub use lease::{Lease, Renewal};
 pub use outcome::{Execution, ExitCode, OUTPUT_MAX, Outcome, REASON_MAX};
+pub use ringwright_cib::agent::{Agent, AgentError, Class};

@@ -1,7 +1,7 @@
 //! Actions, orderings and probes of bundles.
 
 use crate::arena::{NodeId, RscId};
-use crate::score::INFINITY;
+use crate::cib::INFINITY;
 use crate::state::{Cluster, Colocation, Endpoint, OrderFlags, Replica, Role};
 
 impl Cluster<'_> {

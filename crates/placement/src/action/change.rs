@@ -4,9 +4,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::cib::{HistoryEntry, HistoryResource};
+use crate::cib::{HistoryEntry, HistoryResource, Text};
 use crate::state::{Cluster, Endpoint, OrderFlags, ParamChange, active_entries};
-use crate::xml::Text;
 
 impl Cluster<'_> {
     pub(crate) fn handle_changes(&mut self) {

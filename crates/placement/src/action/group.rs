@@ -1,7 +1,7 @@
 //! Actions and orderings of groups.
 
 use crate::arena::RscId;
-use crate::score::INFINITY;
+use crate::cib::INFINITY;
 use crate::state::{Cluster, Colocation, OrderFlags, Role};
 
 impl Cluster<'_> {

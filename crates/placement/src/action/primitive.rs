@@ -1,7 +1,7 @@
 //! Actions that take a primitive from its current role and node to the next.
 
 use crate::arena::{NodeId, RscId};
-use crate::score::INFINITY;
+use crate::cib::INFINITY;
 use crate::state::{Cluster, Colocation, Endpoint, Kind, Multiple, OrderFlags, Role, Strategy};
 
 /// Returns the next step from one role towards another.

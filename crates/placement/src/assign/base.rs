@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
+use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::score::{INFINITY, Score};
 use crate::state::{Cluster, Discovery, Kind, Location, Role};
 
 impl Cluster<'_> {

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::arena::{ColocationId, RscId};
-use crate::score::{self, INFINITY, Score};
+use crate::cib::{INFINITY, Score, score};
 use crate::state::{Cluster, Colocation, Replica, Role};
 
 impl Cluster<'_> {

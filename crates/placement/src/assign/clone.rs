@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use super::inherited::Side;
 use super::preferences::MergeOptions;
 use crate::arena::{ColocationId, NodeId, RscId};
+use crate::cib::{INFINITY, Score, score};
 use crate::reason::Cause;
-use crate::score::{self, INFINITY, Score};
 use crate::state::{Cluster, Kind, Role};
 
 impl Cluster<'_> {

@@ -2,11 +2,10 @@
 
 use alloc::borrow::Cow;
 
-use crate::arena::{ColocationId, NodeId, RscId};
-use crate::score::{self, INFINITY, Score};
-use crate::state::{ABSENT, Cluster, Colocation, Kind, OrderFlags, Role};
-
 use super::inherited::Side;
+use crate::arena::{ColocationId, NodeId, RscId};
+use crate::cib::{INFINITY, Score, score};
+use crate::state::{ABSENT, Cluster, Colocation, Kind, OrderFlags, Role};
 
 /// The aspect that a colocation affects.
 #[derive(Clone, Copy, PartialEq, Eq)]

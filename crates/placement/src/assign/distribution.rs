@@ -3,8 +3,8 @@
 use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
+use crate::cib::INFINITY;
 use crate::reason::Cause;
-use crate::score::INFINITY;
 use crate::state::{Cluster, Role, Table};
 
 impl Cluster<'_> {

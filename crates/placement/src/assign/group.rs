@@ -1,7 +1,7 @@
 //! Assigns a group: its members in order.
 
 use crate::arena::{ColocationId, NodeId, RscId};
-use crate::score::{self, INFINITY, Score};
+use crate::cib::{INFINITY, Score, score};
 use crate::state::Cluster;
 
 impl Cluster<'_> {

@@ -1,8 +1,8 @@
 //! Node health: converts `#health…` attributes to scores.
 
 use crate::arena::NodeId;
+use crate::cib::{INFINITY, Score, score};
 use crate::reason::Cause;
-use crate::score::{self, INFINITY, Score};
 use crate::state::Cluster;
 
 impl Cluster<'_> {

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use crate::arena::{ColocationId, RscId};
-use crate::score::INFINITY;
+use crate::cib::INFINITY;
 use crate::state::{Cluster, Kind};
 
 /// The part of a resource in a colocation.

@@ -6,7 +6,7 @@ use core::cmp::Ordering;
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{NodeId, RscId};
-use crate::score::{INFINITY, Score};
+use crate::cib::{INFINITY, Score};
 use crate::sort::merge_sort;
 use crate::state::{Cluster, Table};
 

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
 
 use crate::arena::{NodeId, RscId};
+use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::score::{INFINITY, Score};
 use crate::sort::merge_sort;
 use crate::state::{Cluster, Role, Strategy, Table};
 

@@ -1,10 +1,9 @@
 //! Adds the preferences of dependents to the scores of the resource that they follow.
 
-use crate::arena::{ColocationId, NodeId, RscId};
-use crate::score::{self, INFINITY, Score};
-use crate::state::{Cluster, Kind, Table};
-
 use super::inherited::Side;
+use crate::arena::{ColocationId, NodeId, RscId};
+use crate::cib::{INFINITY, Score, score};
+use crate::state::{Cluster, Kind, Table};
 
 /// Placeholder for a score that "would have become negative".
 const WOULD_BE_NEGATIVE: Score = -INFINITY * 100;

@@ -3,8 +3,8 @@
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{ColocationId, NodeId, RscId};
+use crate::cib::{INFINITY, Score};
 use crate::reason::Cause;
-use crate::score::{INFINITY, Score};
 use crate::state::{Cluster, Quorum, Role, Table};
 
 impl Cluster<'_> {

@@ -8,7 +8,7 @@ use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath};
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::value::parse_score;
-use crate::score::{self, INFINITY, Score};
+use crate::cib::{INFINITY, Score, score};
 use crate::sort::merge_sort;
 use crate::state::{Cluster, Colocation, Quorum, Role};
 

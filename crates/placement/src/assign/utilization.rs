@@ -9,9 +9,8 @@ use super::hash_order::hash_order;
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath, fraction};
 use crate::arena::{NodeId, RscId};
-use crate::score::INFINITY;
+use crate::cib::{INFINITY, Text};
 use crate::state::{Cluster, Kind, Strategy, Table};
-use crate::xml::Text;
 
 type Amounts = BTreeMap<Text, i64>;
 

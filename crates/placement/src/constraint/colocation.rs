@@ -4,10 +4,8 @@ use alloc::vec::Vec;
 
 use crate::arena::RscId;
 use crate::cib::value::{parse_bool, parse_score};
-use crate::cib::{self, ResourceSet};
-use crate::score::Score;
+use crate::cib::{self, Attrs, ResourceSet, Score, Text};
 use crate::state::{Cluster, Colocation, Role};
-use crate::xml::{Attrs, Text};
 
 /// Settings shared by all pairs of one constraint.
 #[derive(Clone, Copy)]

@@ -6,14 +6,12 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use crate::arena::RscId;
-use crate::cib::value::parse_score;
-use crate::cib::{self, Cib, Constraint, Expression, ResourceSet, Rule};
+use crate::cib::value::{parse_bool, parse_score};
+use crate::cib::{self, Cib, Constraint, Expression, INFINITY, ResourceSet, Rule, Text};
 use crate::placement::{Options, UnsupportedFeatures};
-use crate::score::INFINITY;
 use crate::state::{
     Cluster, Colocation, Discovery, Endpoint, Kind, Location, OrderFlags, Ordering, Role,
 };
-use crate::xml::Text;
 
 /// A constraint without effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -366,7 +364,8 @@ impl Cluster<'_> {
 
 /// Explains why sets yield no pair.
 fn nonsequential_sets(sets: &[ResourceSet], otherwise: &'static str) -> &'static str {
-    let is_nonsequential = |set: &ResourceSet| set.attrs.get("sequential") == Some("false");
+    let is_nonsequential =
+        |set: &ResourceSet| set.attrs.get("sequential").and_then(parse_bool) == Some(false);
     match sets {
         [set] if is_nonsequential(set) => "the only set has sequential=false",
         _ => otherwise,

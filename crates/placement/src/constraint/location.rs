@@ -7,11 +7,9 @@ use alloc::vec::Vec;
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::value::{is_score, parse_score};
-use crate::cib::{self, Expression, Rule};
+use crate::cib::{self, Attrs, Expression, INFINITY, Rule, Score, Text};
 use crate::rule::RuleContext;
-use crate::score::{INFINITY, Score};
 use crate::state::{Cluster, Discovery, Location, Role};
-use crate::xml::{Attrs, Text};
 
 impl Cluster<'_> {
     pub(super) fn unpack_location(&mut self, l: &cib::Location) {
@@ -151,7 +149,9 @@ impl Cluster<'_> {
                     let value = self.nodes[node].attr(&context.expand(name));
                     if self.rules.bans_without_score_attribute() {
                         value.map_or(-INFINITY, |v| self.score_word(v))
-                    } else if let Some(value) = value.filter(|v| is_score(v)) {
+                    } else if let Some(value) = value.filter(|v| {
+                        is_score(v.trim()) || matches!(v.trim(), "red" | "yellow" | "green")
+                    }) {
                         self.score_word(value)
                     } else {
                         continue;

@@ -10,9 +10,8 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
-use crate::cib::{Constraint, Resource, ResourceSet};
+use crate::cib::{Attrs, Constraint, Resource, ResourceSet, Text};
 use crate::state::Cluster;
-use crate::xml::{Attrs, Text};
 pub use ineffective::{IneffectiveConstraint, ineffective_constraints};
 
 impl Cluster<'_> {

@@ -6,9 +6,8 @@ use alloc::vec::Vec;
 
 use crate::arena::RscId;
 use crate::cib::value::{is_true, leading_integer, parse_bool, parse_score};
-use crate::cib::{self, ResourceSet};
+use crate::cib::{self, Attrs, ResourceSet};
 use crate::state::{Cluster, Endpoint, Kind, OrderFlags, Task, task};
-use crate::xml::Attrs;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum OrderKind {

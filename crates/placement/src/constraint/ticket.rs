@@ -1,10 +1,9 @@
 //! Unpacks ticket constraints.
 
 use crate::arena::RscId;
-use crate::cib;
+use crate::cib::{self, Text};
 use crate::reason::Cause;
 use crate::state::{Cluster, LossPolicy, Role, TicketConstraint, TicketState};
-use crate::xml::Text;
 
 impl Cluster<'_> {
     pub(super) fn unpack_ticket(&mut self, t: &cib::Ticket) {

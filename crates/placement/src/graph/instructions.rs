@@ -6,9 +6,9 @@ use alloc::string::ToString;
 
 use super::notify_vars::NotifyVars;
 use crate::arena::{ActionId, RscId};
+use crate::cib::Text;
 use crate::cib::value::parse_ms;
 use crate::state::{Cluster, digest};
-use crate::xml::Text;
 
 /// Instructions for an agent to carry out one action; created if [`Options::instructions`](crate::Options::instructions) is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use crate::arena::ActionId;
+use crate::cib::Text;
 use crate::state::{Cluster, OrderFlags};
-use crate::xml::Text;
 
 pub use instructions::Instructions;
 

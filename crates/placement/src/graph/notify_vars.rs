@@ -6,8 +6,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
+use crate::cib::Text;
 use crate::state::{Cluster, Role, natural};
-use crate::xml::Text;
 
 /// The `notify_…` attributes of a clone, the same for all of its instances.
 pub(super) type NotifyVars = BTreeMap<Text, Text>;

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use super::Step;
 use crate::arena::{ActionId, RscId};
 use crate::assign::Side;
-use crate::score::INFINITY;
+use crate::cib::INFINITY;
 use crate::state::{Cluster, Kind, Role};
 
 /// A resource that is prevented from being started or promoted.

@@ -3,7 +3,7 @@
 use core::cmp::Ordering;
 
 use super::RuleContext;
-use crate::xml::Attrs;
+use crate::cib::Attrs;
 
 pub(super) fn test(context: &RuleContext<'_>, e: &Attrs) -> bool {
     let (Some(attribute), Some(op)) = (e.get("attribute"), e.get("operation")) else {

@@ -4,16 +4,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::RuleContext;
-use crate::cib::value::Duration;
-use crate::cib::{Cib, Constraint, DateExpression, Expression, NvSet, Resource, Rule};
-use crate::xml::Attrs;
+use crate::cib::value::Period;
+use crate::cib::{Attrs, Cib, Constraint, DateExpression, Expression, NvSet, Resource, Rule};
 
 /// Returns the start and the end.
 fn range(e: &DateExpression) -> (Option<i64>, Option<i64>) {
     let start = e.attrs.get("start").and_then(parse);
     let mut end = e.attrs.get("end").and_then(parse);
     if let (Some(start), None, Some(d)) = (start, end, &e.duration) {
-        end = Some(add(start, Duration::from_attrs(d)));
+        end = Some(add(start, Period::from_attrs(d)));
     }
     (start, end)
 }
@@ -33,27 +32,25 @@ pub(super) fn test(context: &RuleContext<'_>, e: &DateExpression) -> bool {
     }
 }
 
-impl Cib {
-    /// Returns when the next date in a rule has passed: a second after it, in seconds since 1970. `now` is in the same unit.
-    #[must_use]
-    pub fn next_date(&self, now: i64) -> Option<i64> {
-        let mut dates = Vec::new();
-        for constraint in &self.constraints {
-            if let Constraint::Location(location) = constraint {
-                let rules = location.rules.iter().chain(&location.lifetime);
-                rules.for_each(|rule| collect(rule, &mut dates));
-            }
+/// Returns when the next date in a rule has passed: a second after it, in seconds since 1970. `now` is in the same unit.
+#[must_use]
+pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
+    let mut dates = Vec::new();
+    for constraint in &cib.constraints {
+        if let Constraint::Location(location) = constraint {
+            let rules = location.rules.iter().chain(&location.lifetime);
+            rules.for_each(|rule| collect(rule, &mut dates));
         }
-        let mut sets: Vec<&NvSet> = Vec::new();
-        sets.extend(&self.crm_config);
-        sets.extend(&self.rsc_defaults);
-        sets.extend(&self.op_defaults);
-        self.resources.iter().for_each(|it| add_sets(it, &mut sets));
-        let rules = sets.into_iter().filter_map(|set| set.rule.as_ref());
-        rules.for_each(|rule| collect(rule, &mut dates));
-        let passed = dates.into_iter().map(|date| date.saturating_add(1));
-        passed.filter(|at| *at > now).min()
     }
+    let mut sets: Vec<&NvSet> = Vec::new();
+    sets.extend(&cib.crm_config);
+    sets.extend(&cib.rsc_defaults);
+    sets.extend(&cib.op_defaults);
+    cib.resources.iter().for_each(|it| add_sets(it, &mut sets));
+    let rules = sets.into_iter().filter_map(|set| set.rule.as_ref());
+    rules.for_each(|rule| collect(rule, &mut dates));
+    let passed = dates.into_iter().map(|date| date.saturating_add(1));
+    passed.filter(|at| *at > now).min()
 }
 
 fn add_sets<'a>(resource: &'a Resource, sets: &mut Vec<&'a NvSet>) {
@@ -120,7 +117,7 @@ fn month_length(year: i64, month: i64) -> i64 {
     days(y, m, 1) - days(year, month, 1)
 }
 
-fn add(time: i64, d: Duration) -> i64 {
+fn add(time: i64, d: Period) -> i64 {
     let (year, month, day) = civil(time.div_euclid(86_400));
     let months = (year.saturating_mul(12) + month - 1)
         .saturating_add(d.months)
@@ -274,15 +271,15 @@ mod tests {
              <constraints><rsc_location id=\"l\" rsc=\"p\">{ban}</rsc_location></constraints></configuration></cib>"
         );
         let cib = Cib::parse("cib.xml", &xml).unwrap().cib;
-        assert_eq!(cib.next_date(0), Some(301));
-        assert_eq!(cib.next_date(301), Some(601));
-        assert_eq!(cib.next_date(601), None);
+        assert_eq!(next_date(&cib, 0), Some(301));
+        assert_eq!(next_date(&cib, 301), Some(601));
+        assert_eq!(next_date(&cib, 601), None);
     }
 
     #[test]
     fn adding_a_month_clamps_the_day() {
         let january = days(2021, 1, 31) * 86_400;
-        let month = Duration {
+        let month = Period {
             months: 1,
             seconds: 0,
         };

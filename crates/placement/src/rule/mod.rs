@@ -6,10 +6,10 @@ pub(crate) mod date;
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 
-use crate::cib::{Expression, NvSet, Rule};
+use crate::cib::{Attrs, Expression, NvSet, Rule, Text};
 use crate::release::Release;
-use crate::xml::{Attrs, Text};
 pub(crate) use attribute::versions;
+pub use date::next_date;
 
 /// Names and values after evaluating all rules.
 pub(crate) type Values = BTreeMap<Text, Text>;

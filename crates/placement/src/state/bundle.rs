@@ -10,9 +10,7 @@ use super::resource::Replica;
 use super::setup::expand;
 use super::{Def, Discovery, Kind, NodeKind, Rsc, Table};
 use crate::arena::{NodeId, RscId};
-use crate::cib::{self, Primitive};
-use crate::score::INFINITY;
-use crate::xml::{Attrs, Text};
+use crate::cib::{self, Attrs, INFINITY, Primitive, Text};
 
 /// Preference of the resource inside for its own replica.
 const OWN_REPLICA: i32 = 500;

@@ -6,12 +6,10 @@ use alloc::vec::Vec;
 
 use super::{Action, Config, Discovery, Kind, Node, Ordering, Role, Rsc, Table};
 use crate::arena::{ActionId, Arena, ColocationId, NodeId, RscId};
-use crate::cib::Cib;
+use crate::cib::{Cib, Score, Text};
 use crate::reason::Cause;
 use crate::release::Release;
 use crate::rule::RuleContext;
-use crate::score::Score;
-use crate::xml::Text;
 
 /// A ticket's state.
 #[derive(Clone, Copy, Debug, Default)]

@@ -7,8 +7,7 @@ use alloc::vec::Vec;
 use super::remote::connection;
 use super::setup::nvset;
 use crate::cib::value::{is_true, leading_integer};
-use crate::cib::{Bundle, Operation, Primitive};
-use crate::xml::Element;
+use crate::cib::{Bundle, Element, Operation, Primitive};
 
 /// Directory on the hosts for container logs.
 const LOGS: &str = "/var/log/pacemaker/bundles";

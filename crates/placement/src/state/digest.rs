@@ -3,12 +3,13 @@
 use alloc::format;
 use alloc::string::String;
 
+use md5::{Digest as _, Md5};
+
 use super::cluster::Cluster;
 use crate::arena::{ActionId, NodeId, RscId};
-use crate::cib::HistoryEntry;
 use crate::cib::value::parse_ms;
+use crate::cib::{HistoryEntry, Text};
 use crate::rule::{Values, versions};
-use crate::xml::Text;
 
 /// Difference between the current parameters and those of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -236,7 +237,7 @@ pub(crate) fn digest(params: &Values) -> String {
         text.push('"');
     }
     text.push_str("/>\n");
-    format!("{:x}", md5::compute(text.as_bytes()))
+    format!("{:032x}", u128::from_be_bytes(Md5::digest(text).into()))
 }
 
 fn escape(out: &mut String, value: &str) {

@@ -8,11 +8,10 @@ use super::history::{HistoryScan, Outcome};
 use super::named::strip;
 use super::result::rc;
 use crate::arena::{NodeId, RscId};
-use crate::cib::HistoryEntry;
 use crate::cib::value::{leading_integer, parse_score};
+use crate::cib::{HistoryEntry, INFINITY, Score, score};
 use crate::reason::Cause;
 use crate::rule::Values;
-use crate::score::{self, INFINITY, Score};
 
 impl<'a> Cluster<'a> {
     /// Returns the resource's name in fail counts.

@@ -9,10 +9,8 @@ use super::named::HistoryMatch;
 use super::operation::OnFail;
 use super::result::{rc, status};
 use crate::arena::{NodeId, RscId};
-use crate::cib::{HistoryEntry, HistoryResource};
+use crate::cib::{HistoryEntry, HistoryResource, INFINITY, Text};
 use crate::reason::Cause;
-use crate::score::INFINITY;
-use crate::xml::Text;
 
 /// The tasks that can change the known state of a resource.
 const KNOWN: [&str; 8] = [

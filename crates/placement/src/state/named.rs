@@ -7,9 +7,8 @@ use alloc::vec::Vec;
 use super::Kind;
 use super::cluster::Cluster;
 use crate::arena::{NodeId, RscId};
-use crate::cib::{HistoryResource, Primitive};
+use crate::cib::{HistoryResource, Primitive, Text};
 use crate::reason::Cause;
-use crate::xml::Text;
 
 impl<'a> Cluster<'a> {
     /// Finds the resource for `id`, which is at position `index` of the node's history.

@@ -5,9 +5,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::arena::RscId;
+use crate::cib::{Score, Text};
 use crate::rule::Values;
-use crate::score::Score;
-use crate::xml::Text;
 
 /// The kind of a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

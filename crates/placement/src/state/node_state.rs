@@ -8,9 +8,8 @@ use super::cluster::Cluster;
 use super::setup::amounts;
 use super::{Quorum, Role};
 use crate::arena::NodeId;
-use crate::cib::NodeState;
 use crate::cib::value::{is_true, parse_bool};
-use crate::xml::Text;
+use crate::cib::{NodeState, Text};
 
 impl Cluster<'_> {
     /// Unpacks node states first, then the histories of nodes that can be trusted, then whatever depends on them.

@@ -1,12 +1,10 @@
 //! Configured operations of a resource.
 
-use crate::cib::Operation;
-use crate::cib::value::{interval_ms, parse_bool};
-use crate::rule::{RuleContext, Values};
-use crate::xml::Text;
-
 use super::{Cluster, Role};
 use crate::arena::RscId;
+use crate::cib::value::{interval_ms, parse_bool};
+use crate::cib::{Operation, Text};
+use crate::rule::{RuleContext, Values};
 
 /// Requirements for an action to run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

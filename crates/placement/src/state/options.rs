@@ -2,11 +2,11 @@
 
 use alloc::string::{String, ToString};
 
-use crate::cib::Cib;
-use crate::cib::value::{is_true, parse_bool, parse_ms, parse_score, version};
+use crate::cib::options::{Setting, new_name};
+use crate::cib::value::{is_true, parse_bool, version};
+use crate::cib::{Cib, Score};
 use crate::release::Release;
 use crate::rule::{RuleContext, Values};
-use crate::score::{INFINITY, Score};
 
 /// Policy for a cluster without quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,42 +75,45 @@ impl Config {
         };
         let mut values = Values::new();
         context.merge(&mut values, &cib.crm_config, Some("cib-bootstrap-options"));
-        let set = Options {
-            values: &values,
-            rules,
+        let get = |name: &str| {
+            let value = |name: &str| {
+                values
+                    .get(name)
+                    .or_else(|| values.get(&*name.replace('-', "_")))
+            };
+            let new_name = new_name(name).filter(|_| rules.renames_options());
+            new_name
+                .and_then(value)
+                .or_else(|| value(name))
+                .map(|v| &**v)
         };
-        let get = |name: &str| set.get(name);
-        let flag = |name: &str, default: bool| is_on(get(name), default);
-        let seconds = |name: &str| get(name).and_then(parse_ms).unwrap_or(0) / 1000;
-        let stonith = is_on(set.renamed("fencing-enabled", "stonith-enabled"), true);
+        let setting = |name| Setting::new(name, get(name));
+        let flag = |name| setting(name).is_on();
+        let seconds = |name| setting(name).time().as_secs().cast_signed();
+        let stonith = flag("stonith-enabled");
         let mut config = Self {
             quorum_policy: quorum_policy(get("no-quorum-policy"), rules, stonith, cib),
             have_quorum: is_true(cib.attrs.get("have-quorum")),
-            symmetric: flag("symmetric-cluster", true),
-            maintenance: flag("maintenance-mode", false),
-            startup_probes: flag("enable-startup-probes", true),
+            symmetric: flag("symmetric-cluster"),
+            maintenance: flag("maintenance-mode"),
+            startup_probes: flag("enable-startup-probes"),
             stonith,
-            stonith_action: match set.renamed("fencing-action", "stonith-action") {
-                Some("poweroff") => "off".to_string(),
-                Some(action) => action.to_string(),
-                None => "reboot".to_string(),
+            stonith_action: match setting("stonith-action").text() {
+                "poweroff" => "off".to_string(),
+                action => action.to_string(),
             },
-            startup_fencing: flag("startup-fencing", true),
-            concurrent_fencing: flag("concurrent-fencing", rules.fences_concurrently()),
-            fence_remote_without_quorum: flag("fence-remote-without-quorum", false),
+            startup_fencing: flag("startup-fencing"),
+            concurrent_fencing: get("concurrent-fencing")
+                .and_then(parse_bool)
+                .unwrap_or(rules.fences_concurrently()),
+            fence_remote_without_quorum: flag("fence-remote-without-quorum"),
             node_pending_timeout: seconds("node-pending-timeout"),
-            stop_all: flag("stop-all-resources", false),
-            stop_orphans: is_on(
-                set.renamed("stop-removed-resources", "stop-orphan-resources"),
-                true,
-            ),
-            stop_orphan_actions: is_on(
-                set.renamed("cancel-removed-actions", "stop-orphan-actions"),
-                true,
-            ),
-            shutdown_lock: flag("shutdown-lock", false),
+            stop_all: flag("stop-all-resources"),
+            stop_orphans: flag("stop-orphan-resources"),
+            stop_orphan_actions: flag("stop-orphan-actions"),
+            shutdown_lock: flag("shutdown-lock"),
             shutdown_lock_limit: seconds("shutdown-lock-limit"),
-            have_watchdog: flag("have-watchdog", false),
+            have_watchdog: flag("have-watchdog"),
             counts_by_resource: version(cib.attrs.get("crm_feature_set").unwrap_or_default())
                 < [3, 0, 13],
             strategy: match get("placement-strategy") {
@@ -119,40 +122,16 @@ impl Config {
                 Some("balanced") => Strategy::Balanced,
                 _ => Strategy::Default,
             },
-            health: get("node-health-strategy").unwrap_or("none").to_string(),
-            health_base: get("node-health-base").map_or(0, parse_score),
-            health_red: get("node-health-red").map_or(-INFINITY, parse_score),
-            health_yellow: get("node-health-yellow").map_or(0, parse_score),
-            health_green: get("node-health-green").map_or(0, parse_score),
+            health: setting("node-health-strategy").text().to_string(),
+            health_base: setting("node-health-base").score(),
+            health_red: setting("node-health-red").score(),
+            health_yellow: setting("node-health-yellow").score(),
+            health_green: setting("node-health-green").score(),
             values: Values::new(),
         };
         config.values = values;
         config
     }
-}
-
-/// The values of cluster options.
-struct Options<'v> {
-    values: &'v Values,
-    rules: Release,
-}
-
-impl<'v> Options<'v> {
-    fn get(&self, name: &str) -> Option<&'v str> {
-        let value = self.values.get(name);
-        let value = value.or_else(|| self.values.get(&*name.replace('-', "_")));
-        value.map(|v| &**v)
-    }
-
-    /// Returns the value of an option that has a new name.
-    fn renamed(&self, now: &str, before: &str) -> Option<&'v str> {
-        let value = self.get(now).filter(|_| self.rules.renames_options());
-        value.or_else(|| self.get(before))
-    }
-}
-
-fn is_on(value: Option<&str>, default: bool) -> bool {
-    value.and_then(parse_bool).unwrap_or(default)
 }
 
 fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) -> Quorum {

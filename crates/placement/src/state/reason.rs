@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use super::Table;
 use super::cluster::{Cluster, ReasonLine};
 use crate::arena::{NodeId, RscId};
+use crate::cib::Score;
 use crate::reason::{Cause, Reason};
-use crate::score::Score;
 
 impl Cluster<'_> {
     /// Runs a step, and records its changes to the scores of a resource and its children with this cause.

@@ -9,9 +9,8 @@ use super::resource::is_remote_agent;
 use super::setup::{expand, nvset};
 use super::{Def, NodeKind};
 use crate::arena::RscId;
-use crate::cib::{self, Primitive, Resource};
+use crate::cib::{self, Primitive, Resource, Text};
 use crate::rule::{RuleContext, Values};
-use crate::xml::Text;
 
 impl Cluster<'_> {
     /// Adds nodes for connection resources and guests.

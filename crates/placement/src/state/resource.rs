@@ -10,10 +10,8 @@ use super::clone::CloneData;
 use super::role::Role;
 use super::table::{NodeSet, Table};
 use crate::arena::{ActionId, ColocationId, NodeId, RscId};
-use crate::cib::Primitive;
+use crate::cib::{Primitive, Score, Text};
 use crate::rule::Values;
-use crate::score::Score;
-use crate::xml::Text;
 
 /// The definition of a primitive: as configured, or created from several elements.
 #[derive(Clone, Debug)]

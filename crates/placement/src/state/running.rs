@@ -7,8 +7,8 @@ use super::history::HistoryScan;
 use super::operation::OnFail;
 use super::{Kind, Multiple, Role};
 use crate::arena::{NodeId, RscId};
+use crate::cib::INFINITY;
 use crate::reason::Cause;
-use crate::score::INFINITY;
 
 impl<'a> Cluster<'a> {
     pub(super) fn state_after(&mut self, scan: &HistoryScan<'a>) {

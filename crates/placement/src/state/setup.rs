@@ -14,11 +14,9 @@ use super::resource::is_remote_agent;
 use super::{CloneData, Config, Def, Kind, Multiple, NodeKind, NodeSet, Quorum, Role, Rsc, Table};
 use crate::arena::{Arena, NodeId, RscId};
 use crate::cib::value::{is_true, leading_integer, parse_bool, parse_ms, parse_score};
-use crate::cib::{self, Cib, NvSet, Primitive, Resource};
+use crate::cib::{self, Cib, INFINITY, NvSet, Primitive, Resource, Text};
 use crate::release::Release;
 use crate::rule::{RuleContext, Values};
-use crate::score::INFINITY;
-use crate::xml::Text;
 
 /// Maximum number of clone instances; more are not supported.
 pub(crate) const INSTANCES_MAX: i64 = 10_000;
@@ -425,7 +423,7 @@ impl<'a> Cluster<'a> {
         id: &str,
         parent: Option<RscId>,
         number: Option<u32>,
-        attrs: &crate::xml::Attrs,
+        attrs: &cib::Attrs,
         meta: &[NvSet],
     ) -> RscId {
         rsc.kind = kind;
@@ -472,7 +470,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Merges meta attributes: its own, explicit ones of the parents, defaults, then all others of the parent.
-    fn meta(&self, rsc: &mut Rsc<'a>, attrs: &crate::xml::Attrs, sets: &[NvSet]) {
+    fn meta(&self, rsc: &mut Rsc<'a>, attrs: &cib::Attrs, sets: &[NvSet]) {
         let class = rsc.class.clone();
         let (provider, agent) = (rsc.provider.clone(), rsc.agent.clone());
         let context = RuleContext {
@@ -636,7 +634,7 @@ pub(super) fn expand(p: &Primitive, templates: &[Primitive]) -> Primitive {
 pub(super) fn nvset(pairs: &[(&str, String)]) -> NvSet {
     let mut set = NvSet::default();
     for (name, value) in pairs {
-        let mut pair = crate::xml::Attrs::default();
+        let mut pair = cib::Attrs::default();
         pair.set("name", name);
         pair.set("value", value);
         set.pairs.push(pair);

@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use crate::arena::{Id, NodeId};
-use crate::score::{self, Score};
+use crate::cib::{Score, score};
 
 /// The score of a node that is not in the table.
 pub(crate) const ABSENT: Score = Score::MIN;

@@ -1,9 +1,8 @@
 //! Generates small random clusters: configuration and status, both typical and unusual.
 
-use ringwright_placement::INFINITY;
 use ringwright_placement::cib::{
-    Cib, CibBuilder, Clone, Colocation, Constraint, Expression, Group, HistoryEntry, Location,
-    Node, Operation, Order, Primitive, Resource, ResourceSet, Rule, Ticket,
+    Cib, CibBuilder, Clone, Colocation, Constraint, Expression, Group, HistoryEntry, INFINITY,
+    Location, Node, Operation, Order, Primitive, Resource, ResourceSet, Rule, Ticket,
 };
 
 use super::history;

@@ -1,5 +1,6 @@
 //! Generates operation histories.
 
+use md5::{Digest as _, Md5};
 use ringwright_placement::cib::{HistoryEntry, Primitive};
 
 use super::generate::{Cluster, NOW, Rng, entry};
@@ -100,8 +101,10 @@ fn digest(parameters: &[(&str, &str)]) -> String {
         .iter()
         .map(|(name, value)| format!(" {name}=\"{value}\""));
     format!(
-        "{:x}",
-        md5::compute(format!(" <parameters{}/>\n", parts.collect::<String>()))
+        "{:032x}",
+        u128::from_be_bytes(
+            Md5::digest(format!(" <parameters{}/>\n", parts.collect::<String>())).into()
+        )
     )
 }
 

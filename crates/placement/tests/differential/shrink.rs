@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use ringwright_placement::Attrs;
-use ringwright_placement::cib::{Cib, Constraint, NvSet, Primitive, Resource, ResourceSet};
+use ringwright_placement::cib::{Attrs, Cib, Constraint, NvSet, Primitive, Resource, ResourceSet};
 
 /// Optional attributes of constraints, operations and rules.
 const OPTIONAL: &[&str] = &[

@@ -5,11 +5,11 @@ use std::fs;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use ringwright_cib::crm::{Words, statements};
 use ringwright_command::{Failure, File, unusable};
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::check::sanitized;
-use crate::crm::{Words, statements};
 
 /// The files that contain a server's options.
 const FILE_NAMES: [&str; 2] = ["config.yaml", "k3s.service"];
@@ -151,7 +151,7 @@ impl Server {
     }
 
     fn of_unit(name: &str, text: &str, path: &Path) -> Result<Self, Failure> {
-        let refused = |error: Failure| unusable(name, error);
+        let refused = |error| unusable(name, error);
         let mut server = Self {
             name: name.to_owned(),
             ..Self::default()

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::agent::metadata::MetaData;
+use ringwright_cib::agent::MetaData;
 
 type Parameters = BTreeMap<String, String>;
 

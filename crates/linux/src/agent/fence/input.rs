@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ringwright_cib::agent::MetaData;
 use ringwright_node::resource::{FenceOperation, Fencing};
 
 use super::hosts;
-use crate::agent::metadata::MetaData;
 
 /// Parameters that are not passed to agents, besides those that begin with `pcmk_`.
 const FENCERS: [&str; 4] = ["action", "provides", "stonith-timeout", "crm_feature_set"];
@@ -64,8 +64,9 @@ pub(super) fn input(
 mod tests {
     use std::time::Duration;
 
+    use ringwright_cib::agent::{ActionHint, Parameter};
+
     use super::*;
-    use crate::agent::metadata::{ActionHint, Parameter};
 
     fn agent(parameters: &[&str], actions: &[&str]) -> MetaData {
         let parameter = |name: &&str| Parameter {

@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ringwright_cib::agent::MetaData;
+use ringwright_cib::value::{Strictness, parse_duration};
 use ringwright_node::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 use tokio::process::Command;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::environment::PATH;
-use super::metadata::{MetaData, duration};
 use super::ocf::missing;
 use super::outcome::outcome;
 use super::paths::Paths;
@@ -147,7 +148,8 @@ impl FenceAgents {
         let known = self.metadata(paths, request).await;
         let operation = input::operation(request.operation, &known);
         let parameter = |name: &str| request.parameters.get(&format!("pcmk_{operation}_{name}"));
-        let limit = parameter("timeout").and_then(|text| duration(text));
+        let limit =
+            parameter("timeout").and_then(|text| parse_duration(text, Strictness::Documented));
         let limit = limit.unwrap_or(request.timeout);
         let tries = parameter("retries").and_then(|text| text.parse().ok());
         let input = match input::input(request, operation, &known) {

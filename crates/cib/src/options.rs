@@ -1,0 +1,513 @@
+//! Cluster options, meta-attributes and options of operations: their names, the values they accept, and their defaults.
+
+use alloc::format;
+use alloc::string::String;
+use core::time::Duration;
+
+use self::Kind::{Bool, Interval, Later, Lease, Number, OneOf, Percentage, ReadOnly, Text, Time};
+use crate::value::{Strictness, is_score, parse_bool, parse_duration, parse_score};
+use crate::{Cib, NvSet, Score};
+
+/// The cluster option, and the meta-attribute, for ringwright's leases.
+pub const LEASE: &str = "ringwright-lease";
+/// Maximum configurable lease. A node that is cut off blocks its address for this long.
+const LEASE_MAX: Duration = Duration::from_mins(10);
+
+/// All cluster options with their defaults, sorted by name: those that Pacemaker 2.1's programs describe (`pacemaker-controld metadata` and
+/// the like), and ringwright's own.
+#[rustfmt::skip]
+const OPTIONS: &[Row] = &[
+    option("batch-limit", Number, "0"),
+    option("cluster-delay", Time, "60s"),
+    option("cluster-infrastructure", ReadOnly, ""),
+    option("cluster-ipc-limit", Number, "500"),
+    option("cluster-name", ReadOnly, ""),
+    option("cluster-recheck-interval", Time, "15min"),
+    option("concurrent-fencing", Bool, "false"),
+    option("dc-deadtime", Time, "20s"),
+    option("dc-version", ReadOnly, ""),
+    option("election-timeout", Time, "2min"),
+    option("enable-acl", Bool, "false"),
+    option("enable-startup-probes", Bool, "true"),
+    option("fence-reaction", Text, "stop"),
+    option("fence-remote-without-quorum", Later, "false"),
+    option("have-watchdog", ReadOnly, "false"),
+    option("join-finalization-timeout", Time, "30min"),
+    option("join-integration-timeout", Time, "3min"),
+    option("last-lrm-refresh", ReadOnly, ""),
+    option("load-threshold", Percentage, "80%"),
+    option("maintenance-mode", Bool, "false"),
+    option("migration-limit", Number, "-1"),
+    option("no-quorum-policy", OneOf(&["demote", "freeze", "ignore", "stop", "suicide"]), "stop"),
+    option("node-action-limit", Number, "0"),
+    option("node-health-base", Number, "0"),
+    option("node-health-green", Number, "0"),
+    option("node-health-red", Number, "-INFINITY"),
+    option("node-health-strategy", OneOf(&["custom", "migrate-on-red", "none", "only-green", "progressive"]), "none"),
+    option("node-health-yellow", Number, "0"),
+    option("node-pending-timeout", Later, "0"),
+    option("pe-error-series-max", Number, "-1"),
+    option("pe-input-series-max", Number, "4000"),
+    option("pe-warn-series-max", Number, "5000"),
+    option("placement-strategy", OneOf(&["balanced", "default", "minimal", "utilization"]), "default"),
+    option("priority-fencing-delay", Time, "0"),
+    option("remove-after-stop", Bool, "false"),
+    option(LEASE, Lease, "true"),
+    option("shutdown-escalation", Time, "20min"),
+    option("shutdown-lock", Bool, "false"),
+    option("shutdown-lock-limit", Time, "0"),
+    option("start-failure-is-fatal", Bool, "true"),
+    option("startup-fencing", Bool, "true"),
+    option("stonith-action", OneOf(&["off", "poweroff", "reboot"]), "reboot").renamed("fencing-action"),
+    option("stonith-enabled", Bool, "true").renamed("fencing-enabled"),
+    option("stonith-max-attempts", Number, "10"),
+    option("stonith-timeout", Time, "60s"),
+    option("stonith-watchdog-timeout", Time, "0"),
+    option("stop-all-resources", Bool, "false"),
+    option("stop-orphan-actions", Bool, "true").renamed("cancel-removed-actions"),
+    option("stop-orphan-resources", Bool, "true").renamed("stop-removed-resources"),
+    option("symmetric-cluster", Bool, "true"),
+    option("transition-delay", Time, "0s"),
+];
+
+#[derive(Debug)]
+struct Row {
+    name: &'static str,
+    kind: Kind,
+    default: &'static str,
+    new_name: Option<&'static str>,
+}
+
+const fn option(name: &'static str, kind: Kind, default: &'static str) -> Row {
+    Row {
+        name,
+        kind,
+        default,
+        new_name: None,
+    }
+}
+
+impl Row {
+    const fn renamed(self, name: &'static str) -> Self {
+        Self {
+            new_name: Some(name),
+            ..self
+        }
+    }
+
+    fn find(name: &str) -> Option<&'static Self> {
+        OPTIONS
+            .binary_search_by_key(&name, |row| row.name)
+            .ok()
+            .map(|at| &OPTIONS[at])
+    }
+
+    fn of(name: &str) -> &'static Self {
+        Self::find(name).unwrap_or_else(|| panic!("the table of options lacks {name}"))
+    }
+}
+
+/// A cluster option's value in force: the configured one, or the default if that is missing or unreadable.
+#[derive(Clone, Copy, Debug)]
+pub struct Setting<'a> {
+    configured: Option<&'a str>,
+    default: &'static str,
+}
+
+impl<'a> Setting<'a> {
+    /// Returns the option with this name, given its configured value.
+    ///
+    /// # Panics
+    /// If Pacemaker has no such option.
+    #[must_use]
+    pub fn new(name: &str, configured: Option<&'a str>) -> Self {
+        Self {
+            configured,
+            default: Row::of(name).default,
+        }
+    }
+
+    /// The value as it is written.
+    #[must_use]
+    pub fn text(self) -> &'a str {
+        self.configured.unwrap_or(self.default)
+    }
+
+    /// The value as a boolean.
+    #[must_use]
+    pub fn is_on(self) -> bool {
+        self.parsed(parse_bool).unwrap_or(false)
+    }
+
+    /// The value as a duration.
+    #[must_use]
+    pub fn time(self) -> Duration {
+        self.parsed(|text| parse_duration(text, Strictness::Lenient))
+            .unwrap_or_default()
+    }
+
+    /// The value as a duration; zero stands for the default.
+    #[must_use]
+    pub fn period(self) -> Duration {
+        let parse =
+            |text: &str| parse_duration(text, Strictness::Lenient).filter(|it| !it.is_zero());
+        self.parsed(parse).unwrap_or_default()
+    }
+
+    /// The value as a score.
+    #[must_use]
+    pub fn score(self) -> Score {
+        parse_score(self.text())
+    }
+
+    /// The value as a limit; `None` if neither it nor the default is above zero.
+    #[must_use]
+    pub fn limit(self) -> Option<usize> {
+        self.parsed(|text| parse_score(text).try_into().ok().filter(|it| *it > 0))
+    }
+
+    fn parsed<T>(self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
+        self.configured
+            .and_then(&parse)
+            .or_else(|| parse(self.default))
+    }
+}
+
+impl Cib {
+    /// Returns a cluster option's configured value. Sets with a rule are ignored. As in Pacemaker, the set `cib-bootstrap-options` takes
+    /// precedence, then the set with the highest score, and the last of several with the same score.
+    #[must_use]
+    pub fn option(&self, name: &str) -> Option<&str> {
+        let sets = self.crm_config.iter().rev();
+        let with = sets.filter(|set| set.rule.is_none() && set.get(name).is_some());
+        let rank = |set: &&NvSet| {
+            let is_first = set.attrs.id() == "cib-bootstrap-options";
+            (!is_first, -set.attrs.get("score").map_or(0, parse_score))
+        };
+        with.min_by_key(rank).and_then(|set| set.get(name))
+    }
+
+    /// Returns a cluster option's value in force.
+    ///
+    /// # Panics
+    /// If Pacemaker has no such option.
+    #[must_use]
+    pub fn setting(&self, name: &str) -> Setting<'_> {
+        Setting::new(name, self.option(name))
+    }
+}
+
+/// Returns the name that an option has since Pacemaker 3.0.2, if that is another.
+#[must_use]
+pub fn new_name(name: &str) -> Option<&'static str> {
+    Row::find(name)?.new_name
+}
+
+/// Values that an option accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Bool,
+    Number,
+    Percentage,
+    Time,
+    /// A time in any notation that Pacemaker reads, as in agents' operations.
+    Interval,
+    OneOf(&'static [&'static str]),
+    Text,
+    Lease,
+    /// Only written by the cluster.
+    ReadOnly,
+    /// Newer than Pacemaker 2.1.5, and only read by the scheduler.
+    Later,
+}
+
+impl Kind {
+    /// Checks that an option of this kind accepts the value.
+    fn check(self, value: &str) -> Result<(), OptionError> {
+        let is_time = |strictness| parse_duration(value, strictness).is_some();
+        let (fits, takes): (bool, &[&str]) = match self {
+            Bool => (parse_bool(value).is_some(), &["true", "false"]),
+            Number => (
+                is_score(value),
+                &["a whole number", "INFINITY", "-INFINITY"],
+            ),
+            Percentage => (
+                value
+                    .strip_suffix('%')
+                    .is_some_and(|it| it.parse::<u32>().is_ok()),
+                &["a percentage such as 80%"],
+            ),
+            Time => (is_time(Strictness::Pcs), &["a time such as 30s or 5min"]),
+            Interval => (
+                is_time(Strictness::Documented),
+                &["a time such as 30s or 5min"],
+            ),
+            OneOf(values) => (values.contains(&value), values),
+            Text => (true, &[]),
+            Lease => (
+                parse_bool(value).is_some()
+                    || parse_duration(value, Strictness::Documented)
+                        .is_some_and(|lease| lease <= LEASE_MAX),
+                &["a time such as 5s, 10min at most", "true", "false"],
+            ),
+            Later => return Err(OptionError::Unknown),
+            ReadOnly => return Err(OptionError::ReadOnly),
+        };
+        if fits {
+            Ok(())
+        } else {
+            Err(OptionError::Value(takes))
+        }
+    }
+}
+
+/// Reason why an option can't be set to a value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum OptionError {
+    /// No option has this name.
+    #[error("unknown option")]
+    Unknown,
+    /// The option only accepts these values.
+    #[error("it takes {}", .0.join(", "))]
+    Value(&'static [&'static str]),
+    /// Only the cluster writes this option.
+    #[error("only the cluster writes this option")]
+    ReadOnly,
+    /// Pacemaker supports this value, but ringwright doesn't, for the given reason.
+    #[error("{0}")]
+    Unsupported(&'static str),
+}
+
+/// Returns the cluster options that an operator may set, each with its default.
+pub fn defaults() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let own = OPTIONS
+        .iter()
+        .filter(|row| !matches!(row.kind, ReadOnly | Later));
+    own.map(|row| (row.name, row.default))
+}
+
+/// Checks a cluster option like `pcs property set` does.
+///
+/// # Errors
+/// The option is unknown, or doesn't accept the value.
+pub fn check_option(name: &str, value: &str) -> Result<(), OptionError> {
+    let row = Row::find(name).ok_or(OptionError::Unknown)?;
+    if let Some(why) = unsupported(name, value) {
+        return Err(OptionError::Unsupported(why));
+    }
+    row.kind.check(value)
+}
+
+/// The roles that a configuration can name.
+const ROLES: &[&str] = &[
+    "Started",
+    "Stopped",
+    "Promoted",
+    "Unpromoted",
+    "Master",
+    "Slave",
+];
+
+/// Meta-attributes of resources: Pacemaker's, and ringwright's own.
+const META: &[(&str, Kind)] = &[
+    ("allow-migrate", Bool),
+    ("allow-unhealthy-nodes", Bool),
+    ("clone-max", Number),
+    ("clone-min", Number),
+    ("clone-node-max", Number),
+    ("container-attribute-target", Text),
+    ("critical", Bool),
+    ("failure-timeout", Interval),
+    ("globally-unique", Bool),
+    ("interleave", Bool),
+    ("is-managed", Bool),
+    ("maintenance", Bool),
+    ("master-max", Number),
+    ("master-node-max", Number),
+    ("migration-threshold", Number),
+    (
+        "multiple-active",
+        OneOf(&["block", "stop_only", "stop_start", "stop_unexpected"]),
+    ),
+    ("notify", Bool),
+    ("ordered", Bool),
+    ("priority", Number),
+    ("promotable", Bool),
+    ("promoted-max", Number),
+    ("promoted-node-max", Number),
+    ("provides", Text),
+    ("remote-addr", Text),
+    ("remote-allow-migrate", Bool),
+    ("remote-connect-timeout", Interval),
+    ("remote-node", Text),
+    ("remote-port", Number),
+    (
+        "requires",
+        OneOf(&["fencing", "nothing", "quorum", "unfencing"]),
+    ),
+    ("resource-stickiness", Number),
+    (LEASE, Bool),
+    ("target-role", OneOf(ROLES)),
+];
+
+/// Options of operations.
+const OPERATION: &[(&str, Kind)] = &[
+    ("enabled", Bool),
+    ("interval", Interval),
+    (
+        "on-fail",
+        OneOf(&[
+            "block",
+            "demote",
+            "fence",
+            "ignore",
+            "restart",
+            "restart-container",
+            "standby",
+            "stop",
+        ]),
+    ),
+    ("record-pending", Bool),
+    ("role", OneOf(ROLES)),
+    ("start-delay", Interval),
+    ("timeout", Interval),
+];
+
+/// Names of all meta-attributes that have an effect.
+pub fn meta_names() -> impl Iterator<Item = &'static str> {
+    META.iter().map(|(name, _)| *name)
+}
+
+/// Checks a meta-attribute of a resource. Pacemaker accepts any value, and uses the default if it is invalid.
+///
+/// # Errors
+/// No meta-attribute has this name, or it doesn't accept the value.
+pub fn check_meta(name: &str, value: &str) -> Result<(), OptionError> {
+    check(META, name, value)
+}
+
+/// Describes invalid options of an operation, where `value` returns each option's value.
+pub(crate) fn operation_errors<'a>(
+    value: impl Fn(&str) -> Option<&'a str>,
+) -> impl Iterator<Item = String> {
+    OPERATION.iter().filter_map(move |(name, _)| {
+        let value = value(name)?;
+        let error = check(OPERATION, name, value).err()?;
+        Some(format!("{name}={value}: {error}"))
+    })
+}
+
+fn check(known: &[(&str, Kind)], name: &str, value: &str) -> Result<(), OptionError> {
+    let found = known.iter().find(|(known, _)| *known == name);
+    match found.ok_or(OptionError::Unknown)? {
+        // An empty value means the default.
+        _ if value.is_empty() => Ok(()),
+        (_, OneOf(values)) if values.iter().any(|v| v.eq_ignore_ascii_case(value)) => Ok(()),
+        (_, kind) => kind.check(value),
+    }
+}
+
+/// Returns the reason why a value that Pacemaker supports isn't supported here.
+#[must_use]
+pub fn unsupported(name: &str, value: &str) -> Option<&'static str> {
+    match name {
+        "no-quorum-policy" if value.eq_ignore_ascii_case("suicide") => Some(
+            "a partition without quorum never fences itself: its leases expire, and it stops its other resources",
+        ),
+        "stonith-watchdog-timeout"
+            if parse_duration(value, Strictness::Lenient).is_none_or(|time| !time.is_zero()) =>
+        {
+            Some("watchdogs are not supported: only fence devices fence a node")
+        }
+        "shutdown-lock" if parse_bool(value) == Some(true) => {
+            Some("resources are never locked to a node that was shut down")
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_is_sorted_and_its_defaults_are_valid() {
+        assert!(OPTIONS.is_sorted_by(|one, next| one.name < next.name));
+        for (name, value) in defaults() {
+            assert_eq!(check_option(name, value), Ok(()), "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn unreadable_values_give_way_to_the_default() {
+        assert!(Setting::new("stonith-enabled", Some("fasle")).is_on());
+        assert_eq!(
+            Setting::new("stonith-timeout", Some("soon"))
+                .time()
+                .as_secs(),
+            60
+        );
+        assert_eq!(
+            Setting::new("cluster-recheck-interval", Some("0"))
+                .period()
+                .as_secs(),
+            900
+        );
+        let limit = |name, value| Setting::new(name, Some(value)).limit();
+        assert_eq!(
+            (
+                limit("stonith-max-attempts", "0"),
+                limit("batch-limit", "0")
+            ),
+            (Some(10), None)
+        );
+        assert_eq!(limit("stonith-max-attempts", "INFINITY"), Some(1_000_000));
+    }
+
+    #[test]
+    fn options_accept_what_pcs_accepts() {
+        // pcs 0.11.5 -f FILE property set NAME=VALUE.
+        for (name, value) in [
+            ("stonith-enabled", "true"),
+            ("stonith-enabled", "YES"),
+            ("batch-limit", "-1"),
+            ("batch-limit", "INFINITY"),
+            ("node-health-red", "-INFINITY"),
+            ("load-threshold", "120%"),
+            ("cluster-delay", "1m"),
+            ("stonith-action", "poweroff"),
+            ("stonith-watchdog-timeout", "0"),
+            ("fence-reaction", "anything"),
+        ] {
+            assert_eq!(check_option(name, value), Ok(()), "{name}={value}");
+        }
+        for (name, value) in [
+            ("stonith-enabled", "fasle"),
+            ("stonith-enabled", "2"),
+            ("no-quorum-policy", "stopp"),
+            ("no-quorum-policy", "Stop"),
+            ("batch-limit", "x"),
+            ("batch-limit", "1.5"),
+            ("load-threshold", "80"),
+            ("cluster-delay", "1x"),
+            ("cluster-delay", "PT1M"),
+            ("cluster-delay", "-5"),
+            ("stonith-action", "explode"),
+            ("placement-strategy", "x"),
+        ] {
+            let refused = check_option(name, value);
+            assert!(
+                matches!(refused, Err(OptionError::Value(_))),
+                "{name}={value}"
+            );
+        }
+        assert_eq!(check_option("foo", "bar"), Err(OptionError::Unknown));
+        assert_eq!(
+            check_option("cluster-name", "x"),
+            Err(OptionError::ReadOnly)
+        );
+        let watchdog = check_option("stonith-watchdog-timeout", "10");
+        assert!(matches!(watchdog, Err(OptionError::Unsupported(_))));
+    }
+}

@@ -1,0 +1,138 @@
+//! Looks up primitives in a configuration: their agents and their meta-attributes.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use crate::agent::{Agent, AgentError};
+use crate::value::{parse_bool, parse_score};
+use crate::{Cib, NvSet, Primitive, Resource};
+
+/// A primitive with the sets of meta-attributes that apply to it, innermost first.
+pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
+
+/// A primitive's agent and settings, read once for each configuration.
+#[derive(Debug)]
+pub struct PrimitiveInfo {
+    /// `None` if the agent has no valid name.
+    pub agent: Option<Agent>,
+    pub priority: i64,
+    /// True if `target-role` is `Stopped`.
+    pub is_stopped: bool,
+    pub is_unmanaged: bool,
+}
+
+impl PrimitiveInfo {
+    fn new(cib: &Cib, primitive: &Primitive, sets: &[&[NvSet]]) -> Self {
+        let is = |name, value| meta(sets, name).and_then(parse_bool) == Some(value);
+        let priority = meta(sets, "priority").map(|text| parse_score(text).into());
+        let role = meta(sets, "target-role");
+        Self {
+            agent: agent(cib, primitive).ok(),
+            priority: priority.unwrap_or(0),
+            is_stopped: role.is_some_and(|role| role.eq_ignore_ascii_case("stopped")),
+            is_unmanaged: is("is-managed", false) || is("maintenance", true),
+        }
+    }
+}
+
+/// The primitives of a configuration, by id.
+#[derive(Debug)]
+pub struct PrimitiveIndex(BTreeMap<String, PrimitiveInfo>);
+
+impl PrimitiveIndex {
+    pub fn new(cib: &Cib) -> Self {
+        let mut all = BTreeMap::new();
+        for (primitive, sets) in primitives(cib) {
+            let id = primitive.attrs.id().to_string();
+            all.entry(id)
+                .or_insert_with(|| PrimitiveInfo::new(cib, primitive, &sets));
+        }
+        Self(all)
+    }
+
+    /// Returns true if any primitive is unmanaged.
+    pub fn has_unmanaged(&self) -> bool {
+        self.0.values().any(|primitive| primitive.is_unmanaged)
+    }
+
+    /// Returns a primitive. The id may be that of a clone instance.
+    pub fn get(&self, id: &str) -> Option<&PrimitiveInfo> {
+        self.0.get(base_id(id))
+    }
+}
+
+/// Returns all primitives, in document order.
+pub fn primitives(cib: &Cib) -> Vec<WithMeta<'_>> {
+    fn walk<'a>(resource: &'a Resource, above: &[&'a [NvSet]], found: &mut Vec<WithMeta<'a>>) {
+        let mut sets = alloc::vec![resource.meta()];
+        sets.extend_from_slice(above);
+        match resource {
+            Resource::Primitive(primitive) => found.push((primitive, sets)),
+            Resource::Group(group) => {
+                for member in &group.members {
+                    let mut own = alloc::vec![member.meta.as_slice()];
+                    own.extend_from_slice(&sets);
+                    found.push((member, own));
+                }
+            }
+            Resource::Clone(clone) => walk(&clone.child, &sets, found),
+            Resource::Bundle(bundle) => {
+                let inside = bundle.primitive.iter();
+                found.extend(inside.map(|primitive| (primitive, sets.clone())));
+            }
+        }
+    }
+    let mut found = Vec::new();
+    for resource in &cib.resources {
+        walk(resource, &[], &mut found);
+    }
+    found
+}
+
+pub fn value<'a>(sets: &'a [NvSet], name: &str) -> Option<&'a str> {
+    sets.iter().find_map(|set| set.get(name))
+}
+
+/// Returns the innermost value of a meta-attribute.
+pub fn meta<'a>(sets: &[&'a [NvSet]], name: &str) -> Option<&'a str> {
+    sets.iter().find_map(|sets| value(sets, name))
+}
+
+/// Returns a primitive's agent, taken from its template if it has one.
+pub fn agent(cib: &Cib, primitive: &Primitive) -> Result<Agent, AgentError> {
+    let template = primitive.attrs.get("template");
+    let template = template.map(|id| {
+        let found = cib.templates.iter().find(|t| t.attrs.id() == id);
+        found.ok_or_else(|| AgentError::NoTemplate(id.to_string()))
+    });
+    let template = template.transpose()?;
+    let attrs = template.map_or(&primitive.attrs, |template| &template.attrs);
+    let get = |name| attrs.get(name).unwrap_or("");
+    let text = match attrs.get("provider") {
+        Some(provider) => format!("{}:{provider}:{}", get("class"), get("type")),
+        None => format!("{}:{}", get("class"), get("type")),
+    };
+    text.parse()
+}
+
+/// Returns a resource's id without the instance number.
+#[must_use]
+pub fn base_id(id: &str) -> &str {
+    id.split(':').next().unwrap_or(id)
+}
+
+/// Returns the agent of the primitive `id`; `None` if there is no such primitive, or its agent has no valid name.
+#[must_use]
+pub fn agent_of(cib: &Cib, id: &str) -> Option<Agent> {
+    let mut all = primitives(cib).into_iter();
+    let (primitive, _) = all.find(|(primitive, _)| primitive.attrs.id() == base_id(id))?;
+    agent(cib, primitive).ok()
+}
+
+/// Returns true if any fence device is configured.
+pub fn has_device(cib: &Cib) -> bool {
+    let mut all = primitives(cib).into_iter();
+    all.any(|(primitive, _)| agent(cib, primitive).is_ok_and(|agent| agent.is_device()))
+}

@@ -1,0 +1,61 @@
+//! Every spelling of a value means the same to the command that sets it, to the scheduler, and to the explanations.
+
+use crate::support;
+
+const CLUSTER: &str = include_str!("place/cluster.xml");
+const TRUE: &[&str] = &["true", "TRUE", "Yes", "y", "on", "1"];
+const FALSE: &[&str] = &["false", "False", "NO", "n", "Off", "0"];
+
+/// Runs a command on the cluster's file, and returns what then happens when a node is lost.
+fn effect(line: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("cib.xml"), CLUSTER).unwrap();
+    let run = |line: &str| {
+        let words: Vec<_> = line.split(' ').collect();
+        let program = env!("CARGO_BIN_EXE_ringwright");
+        let (status, out, err) =
+            support::run(program, words[0], directory.path(), &words[1..], b"");
+        assert_eq!(status, 0, "{line}: {err}");
+        out
+    };
+    run(&format!("{line} -f cib.xml"));
+    run("place --node-lost n1 cib.xml") + &run("place --why ip --node n3 cib.xml")
+}
+
+/// The spellings of each list have one effect, and the two effects differ.
+fn compare(line: &str, lists: [&[&str]; 2]) {
+    let [one, other] = lists.map(|spellings| {
+        let first = effect(&format!("{line}={}", spellings[0]));
+        for spelling in &spellings[1..] {
+            assert_eq!(
+                effect(&format!("{line}={spelling}")),
+                first,
+                "{line}={spelling}"
+            );
+        }
+        first
+    });
+    assert_ne!(one, other, "{line}");
+}
+
+#[test]
+fn booleans() {
+    for line in [
+        "property set maintenance-mode",
+        "property set stop-all-resources",
+        "node attribute n3 standby",
+        "node attribute n2 maintenance",
+        "resource meta ip is-managed",
+    ] {
+        compare(line, [TRUE, FALSE]);
+    }
+}
+
+#[test]
+fn scores() {
+    let lists: [&[_]; 2] = [
+        &["INFINITY", "+INFINITY", "1000000", "2000000"],
+        &["7", "+7", "007"],
+    ];
+    compare("resource meta ip resource-stickiness", lists);
+}
