@@ -11,11 +11,11 @@ use ringwright_cib::{Attrs, Cib, Constraint, NodeState, NvSet, Primitive, Resour
 use ringwright_placement::{Cause, Options, place};
 use serde::{Deserialize, Serialize};
 
-use super::intent::is_wanted;
-use super::options::duration;
-use super::placement_input::drop_pairs;
-use super::stored_cib::StoredCib;
 use crate::NodeId;
+use crate::config::intent::is_wanted;
+use crate::config::options::duration;
+use crate::config::stored_cib::StoredCib;
+use crate::input::cib::drop_pairs;
 use crate::resource::{Agent, FenceOperation, Fencing};
 
 /// An enabled fence device.

@@ -8,10 +8,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, ChangeError};
-use super::stored_cib::{CibVersion, ConfigMark, StoredCib};
-use super::ticket::Ticket;
-use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal};
+use crate::config::stored_cib::{CibVersion, ConfigMark, StoredCib};
+use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, Ticket};
+use crate::shared::change::{Change, ChangeError};
 use crate::{Instant, NodeId};
 
 /// Settings passed to the resource manager at startup.

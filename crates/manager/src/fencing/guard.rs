@@ -5,9 +5,9 @@ use core::fmt;
 use ringwright_cib::value::parse_bool;
 use serde::{Deserialize, Serialize};
 
-use super::super::status::Presence;
 use super::super::{SharedState, Situation};
 use crate::NodeId;
+use crate::shared::status::Presence;
 
 /// Reason why a node isn't fenced although placement asks for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

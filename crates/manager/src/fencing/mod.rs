@@ -9,6 +9,7 @@ mod report;
 mod request;
 mod sequence;
 mod served;
+pub(super) mod state;
 mod supplies;
 mod topology;
 
@@ -33,10 +34,12 @@ use super::device::{self, Device, FenceLevels, Plan};
 use super::graph::Work;
 use super::io::{Event, Output};
 use super::local::GRACE;
-use super::message::{InFlight, Message};
-use super::status::Presence;
-use super::{Manager, Situation, intent, refusals};
+use super::{Manager, Situation};
+use crate::config::intent;
 use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
+use crate::shared::status::Presence;
+use crate::support::refusals;
+use crate::sync::message::{InFlight, Message};
 use crate::{Instant, NodeId};
 use sequence::{FenceSequence, Next};
 
@@ -235,7 +238,7 @@ impl Fence {
 impl Manager {
     /// Updates when the targets of fencings were last heard from outside the ring.
     pub fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
-        for (target, fence) in &mut self.fencing {
+        for (target, fence) in &mut self.fencing.own {
             fence.called = last(*target);
         }
     }
@@ -244,9 +247,9 @@ impl Manager {
     pub fn unfenced(&self) -> impl Iterator<Item = (NodeId, String)> {
         let failed = self.shared.unfenced.iter();
         let tried_again = failed
-            .filter(|(node, _)| !self.spared.contains_key(node) && !self.hears(**node))
+            .filter(|(node, _)| !self.fencing.spared.contains_key(node) && !self.hears(**node))
             .map(|(node, failed)| (*node, format!("{}; retrying", failed.why)));
-        let spared = self.spared.iter().map(|(node, spared)| {
+        let spared = self.fencing.spared.iter().map(|(node, spared)| {
             let failed = self
                 .shared
                 .unfenced
@@ -255,10 +258,10 @@ impl Manager {
             let why = failed.map_or_else(|| spared.to_string(), |failed| failed.why.clone());
             (*node, why)
         });
-        let failing = self.fence_notes.failures.iter();
+        let failing = self.fencing.notes.failures.iter();
         let failing = failing
             .filter(|(node, _)| {
-                !self.spared.contains_key(node) && !self.shared.unfenced.contains_key(node)
+                !self.fencing.spared.contains_key(node) && !self.shared.unfenced.contains_key(node)
             })
             .map(|(node, why)| (*node, format!("{why}; retrying")));
         spared.chain(tried_again).chain(failing)
@@ -267,7 +270,7 @@ impl Manager {
     /// Returns true if a node is online: on the ring or in the group.
     #[must_use]
     pub fn hears(&self, node: NodeId) -> bool {
-        self.ring_members.contains(&node) || self.members().contains(&node)
+        self.ring.members.contains(&node) || self.members().contains(&node)
     }
 
     /// Returns true if a node may be fenced while it is online: an administrator asked for it, or one of its agents tried to stop a
@@ -279,7 +282,7 @@ impl Manager {
 
     /// The last 100 fencings that ended while this node was a member, oldest first.
     pub fn past_fencings(&self) -> impl Iterator<Item = &PastFencing> {
-        self.fence_notes.past.iter()
+        self.fencing.notes.past.iter()
     }
 
     /// Starts to fence a node.
@@ -290,7 +293,7 @@ impl Manager {
         operation: FenceOperation,
         plan: Plan,
     ) {
-        if let Some(fence) = self.fencing.get_mut(&target) {
+        if let Some(fence) = self.fencing.own.get_mut(&target) {
             // Already in progress: it took longer than the members waited.
             fence.step = Some(step);
             return;
@@ -307,8 +310,8 @@ impl Manager {
             (self.now, Duration::ZERO)
         } else {
             // Neither a failed attempt nor an earlier request shortens the wait.
-            let lost = *self.lost_since.entry(target).or_insert(self.now);
-            (lost, self.late.saturating_sub(self.now.since(lost)))
+            let lost = *self.fencing.lost_since.entry(target).or_insert(self.now);
+            (lost, self.fencing.late.saturating_sub(self.now.since(lost)))
         };
         let head_start = plan.head_start.max(late);
         let mut sequence = FenceSequence::new(&name, operation, plan.levels, timeout, head_start);
@@ -324,7 +327,7 @@ impl Manager {
             sequence,
             state: FenceState::Waiting(self.now),
         };
-        self.fencing.insert(target, fence);
+        self.fencing.own.insert(target, fence);
         self.continue_fencing(target);
     }
 
@@ -335,7 +338,7 @@ impl Manager {
 
     fn advance_fencing(&mut self, target: NodeId, is_proven: bool) {
         let (now, heard) = (self.now, self.hears(target));
-        let Some(fence) = self.fencing.get_mut(&target) else {
+        let Some(fence) = self.fencing.own.get_mut(&target) else {
             return;
         };
         match fence.sequence.next() {
@@ -375,7 +378,7 @@ impl Manager {
     pub(super) fn on_fence_answer(&mut self, attempt: AttemptId, outcome: &Outcome) -> bool {
         let asked =
             |fence: &Fence| matches!(fence.state, FenceState::Asking(asked, _) if asked == attempt);
-        let found = self.fencing.iter_mut().find(|(_, fence)| asked(fence));
+        let found = self.fencing.own.iter_mut().find(|(_, fence)| asked(fence));
         let Some((target, fence)) = found.map(|(target, fence)| (*target, fence)) else {
             return false;
         };
@@ -399,29 +402,33 @@ impl Manager {
     /// Returns true if the members accept messages about their present membership.
     fn is_greeted(&self) -> bool {
         let view = self.view.as_ref();
-        view.is_some_and(super::membership::View::is_greeted)
+        view.is_some_and(crate::sync::membership::View::is_greeted)
     }
 
     /// Returns when a fencing needs attention next.
     pub(super) fn fence_timeout(&self) -> Option<Instant> {
-        let times = self.fencing.values().filter_map(|fence| match fence.state {
-            FenceState::Waiting(until)
-            | FenceState::Asking(_, until)
-            | FenceState::Watching(until) => Some(until),
-            FenceState::Proving(_) | FenceState::Over { .. } => None,
-        });
+        let times = self
+            .fencing
+            .own
+            .values()
+            .filter_map(|fence| match fence.state {
+                FenceState::Waiting(until)
+                | FenceState::Asking(_, until)
+                | FenceState::Watching(until) => Some(until),
+                FenceState::Proving(_) | FenceState::Over { .. } => None,
+            });
         times.min()
     }
 
     /// Handles deadlines that have passed, and reports results to the other members.
     pub(super) fn poll_fencing(&mut self) {
-        let targets: Vec<_> = self.fencing.keys().copied().collect();
+        let targets: Vec<_> = self.fencing.own.keys().copied().collect();
         for target in targets {
             let (now, heard) = (self.now, self.hears(target));
             let may_fence = self.may_fence_online(target);
             let is_well = heard && !may_fence;
-            let alive = self.leases.evidence_of(self.ring);
-            let Some(fence) = self.fencing.get_mut(&target) else {
+            let alive = self.leases.evidence_of(self.ring.id);
+            let Some(fence) = self.fencing.own.get_mut(&target) else {
                 continue;
             };
             match fence.state {
@@ -475,7 +482,7 @@ impl Manager {
         }
         let members = self.members().to_vec();
         let mut messages = Vec::new();
-        for (target, fence) in &mut self.fencing {
+        for (target, fence) in &mut self.fencing.own {
             if let FenceState::Over { result, reported } = &mut fence.state
                 && !core::mem::replace(reported, true)
             {
@@ -506,7 +513,7 @@ impl Manager {
 
     /// Spares nodes that were offline and are back.
     pub(super) fn spare_returned(&mut self) {
-        let back = self.fencing.iter().filter(|(target, fence)| {
+        let back = self.fencing.own.iter().filter(|(target, fence)| {
             let is_over = matches!(
                 fence.state,
                 FenceState::Watching(_) | FenceState::Over { .. }
@@ -522,7 +529,7 @@ impl Manager {
     /// Nodes have joined as new processes. A device that acted on one of them may report that only now.
     pub(super) fn note_restarted(&mut self, nodes: &[NodeId]) {
         for node in nodes {
-            let fence = self.fencing.get_mut(node);
+            let fence = self.fencing.own.get_mut(node);
             if let Some(fence) = fence.filter(|fence| fence.sequence.has_begun()) {
                 fence.restarted = true;
                 self.spare(*node);
@@ -532,7 +539,7 @@ impl Manager {
 
     /// Stops fencing a node, apart from requests in progress.
     pub(super) fn spare(&mut self, target: NodeId) {
-        if let Some(fence) = self.fencing.get_mut(&target) {
+        if let Some(fence) = self.fencing.own.get_mut(&target) {
             let is_asked = matches!(fence.state, FenceState::Asking(..));
             fence.sequence.spare(is_asked);
             if matches!(fence.state, FenceState::Waiting(_) | FenceState::Proving(_)) {
@@ -544,7 +551,7 @@ impl Manager {
     /// An operator has confirmed that a node is off: its fencing ends, and so does an agent in progress, which could switch the node off
     /// after its return.
     pub(super) fn on_confirmed(&mut self, by: NodeId, target: NodeId) {
-        self.fence_notes.record(PastFencing {
+        self.fencing.notes.record(PastFencing {
             node: target,
             by,
             confirmed: true,
@@ -560,8 +567,8 @@ impl Manager {
         for step in steps {
             self.end_fence_step(step, true);
         }
-        self.fence_notes.failures.remove(&target);
-        if let Some(fence) = self.fencing.get_mut(&target) {
+        self.fencing.notes.failures.remove(&target);
+        if let Some(fence) = self.fencing.own.get_mut(&target) {
             if let FenceState::Asking(attempt, _) = fence.state {
                 self.outputs.push_back(Output::Cancel(attempt));
             }
@@ -573,8 +580,8 @@ impl Manager {
     }
 
     fn end_fence_step(&mut self, (number, step): (u32, u32), is_fenced: bool) {
-        self.unfinished.end((number, step), is_fenced);
-        let current = self.transition.as_mut();
+        self.planning.unfinished.end((number, step), is_fenced);
+        let current = self.planning.transition.as_mut();
         if let Some(transition) = current.filter(|current| current.number() == number) {
             transition.end(step, is_fenced);
         }
@@ -585,10 +592,10 @@ impl Manager {
     pub(super) fn review_fencing(&mut self) {
         self.spare_returned();
         self.shared.unfenced.clear();
-        self.fence_notes.failures.clear();
-        self.retry_at = None;
+        self.fencing.notes.failures.clear();
+        self.fencing.retry_at = None;
         let outputs = &mut self.outputs;
-        self.fencing.retain(|_, fence| {
+        self.fencing.own.retain(|_, fence| {
             fence.step = None;
             fence.reported_off.clear();
             match &mut fence.state {
@@ -607,6 +614,6 @@ impl Manager {
 
     /// Ids of this node's fencings in progress.
     pub(super) fn fencings_in_flight(&self) -> impl Iterator<Item = (u64, InFlight)> {
-        self.fencing.values().map(|fence| (fence.id.0, None))
+        self.fencing.own.values().map(|fence| (fence.id.0, None))
     }
 }

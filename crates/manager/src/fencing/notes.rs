@@ -6,9 +6,9 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use super::super::change::Change;
 use super::super::shared::SharedState;
-use super::super::status::Presence;
+use crate::shared::change::Change;
+use crate::shared::status::Presence;
 use crate::{Instant, NodeId};
 
 /// Past fencings that are remembered.

@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::super::io::{AbandonReason, Event};
-use super::super::pause::backoff;
-use super::super::status::{Presence, Unfenced};
 use super::{NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD};
+use crate::local::pause::backoff;
+use crate::shared::status::{Presence, Unfenced};
 use crate::{Manager, NodeId};
 
 /// A member's report on a fencing that it carried out.
@@ -21,7 +21,7 @@ pub(crate) struct FenceReport {
 impl Manager {
     /// Handles a member's report that an attempt failed and the fencing goes on.
     pub(crate) fn on_fence_failure(&mut self, target: NodeId, why: String) {
-        self.fence_notes.failures.insert(target, why.clone());
+        self.fencing.notes.failures.insert(target, why.clone());
         self.event(Event::FenceFailed { node: target, why });
     }
 
@@ -37,7 +37,7 @@ impl Manager {
             view.in_flight.remove(&(from, attempt));
         }
         if from == self.me {
-            self.fencing.retain(|_, fence| fence.id.0 != attempt);
+            self.fencing.own.retain(|_, fence| fence.id.0 != attempt);
         }
         // A node that was fenced and has started again may hold resources.
         let is_back = self.members().contains(&target);
@@ -45,7 +45,7 @@ impl Manager {
             self.end_fence_step(step, result.is_ok() && !is_back);
         }
         self.shared.supplies.remove(&target);
-        let attempts = self.fence_notes.failures.remove(&target);
+        let attempts = self.fencing.notes.failures.remove(&target);
         let status = self.shared.nodes.get(&target);
         let is_confirmed = status.is_some_and(|status| status.presence == Presence::Fenced);
         let failure = match result {
@@ -53,13 +53,13 @@ impl Manager {
             Ok(()) if is_back => {
                 self.withdraw_request(target);
                 self.shared.unfenced.remove(&target);
-                self.dirty = true;
+                self.planning.dirty = true;
                 None
             }
             Ok(()) => {
-                self.fence_notes.fenced(target, attempts);
+                self.fencing.notes.fenced(target, attempts);
                 self.shared.fenced(target);
-                self.dirty = true;
+                self.planning.dirty = true;
                 None
             }
             Err(failed) => {
@@ -69,7 +69,8 @@ impl Manager {
                 if why == STILL_HEARD || !self.is_well(target) {
                     let pause = self.note_unfenced(target, failed);
                     let at = self.now + pause;
-                    self.retry_at = Some(self.retry_at.map_or(at, |other| other.min(at)));
+                    self.fencing.retry_at =
+                        Some(self.fencing.retry_at.map_or(at, |other| other.min(at)));
                 }
                 self.abandon(AbandonReason::NotFenced);
                 Some(why)
@@ -82,7 +83,7 @@ impl Manager {
 
     /// Notes the end of a fencing for `status`, and reports it.
     pub(super) fn note_end(&mut self, node: NodeId, by: NodeId, failure: Option<String>) {
-        self.fence_notes.record(PastFencing {
+        self.fencing.notes.record(PastFencing {
             node,
             by,
             confirmed: false,

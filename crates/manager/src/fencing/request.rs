@@ -6,10 +6,11 @@ use alloc::vec::Vec;
 
 use ringwright_cib::primitive::has_device;
 
+use super::super::Manager;
 use super::super::graph::Work;
-use super::super::{Manager, options};
 use super::guard::{NotFencedReason, TERMINATE, is_requested, judge_online};
 use crate::NodeId;
+use crate::config::options;
 
 impl Manager {
     /// Returns why an online node can't be fenced on request.
@@ -25,7 +26,7 @@ impl Manager {
         } else if self.shared.has_namesake(target) {
             NotFencedReason::Namesake.to_string()
         } else {
-            let refused = judge_online(&self.shared, &self.ring_members, target).err()?;
+            let refused = judge_online(&self.shared, &self.ring.members, target).err()?;
             refused.to_string()
         };
         Some(format!("{name} can't be fenced: {why}"))
@@ -38,7 +39,7 @@ impl Manager {
             let mut running = self.running();
             running.any(|(_, step, _)| matches!(step.work, Work::Fence { target: begun, .. } if begun == target))
         };
-        let refused = self.spared.iter().filter(|(target, _)| {
+        let refused = self.fencing.spared.iter().filter(|(target, _)| {
             self.members().contains(target)
                 && is_requested(&self.shared, **target)
                 && !is_begun(**target)

@@ -4,17 +4,17 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::super::device::Device;
-use super::super::message::Message;
-use super::super::{Manager, device};
+use super::super::Manager;
+use super::super::device::{self, Device};
 use super::{Fence, FenceSequence, FenceState};
 use crate::NodeId;
+use crate::sync::message::Message;
 
 impl Manager {
     /// Returns true if this node is asking fence devices.
     #[must_use]
     pub fn is_fencing(&self) -> bool {
-        !self.fencing.is_empty()
+        !self.fencing.own.is_empty()
     }
 
     /// Reports which supplies this node's fencings have switched off.
@@ -23,7 +23,7 @@ impl Manager {
             return;
         }
         let mut messages = Vec::new();
-        for (target, fence) in &mut self.fencing {
+        for (target, fence) in &mut self.fencing.own {
             let off = fence.sequence.switched_off();
             if off != fence.reported_off {
                 fence.reported_off.clone_from(&off);
@@ -52,7 +52,7 @@ impl Manager {
         }
         let members = self.members().to_vec();
         let left = self.shared.supplies.iter().filter(|(target, (by, _))| {
-            let is_begun = self.fencing.contains_key(target);
+            let is_begun = self.fencing.own.contains_key(target);
             members.contains(target) && !is_begun && (*by == self.me || !members.contains(by))
         });
         let left: Vec<_> = left
@@ -79,7 +79,7 @@ impl Manager {
                     sequence: FenceSequence::restoring(&name.unwrap_or_default(), devices, timeout),
                     state: FenceState::Waiting(self.now),
                 };
-                self.fencing.insert(target, fence);
+                self.fencing.own.insert(target, fence);
                 self.continue_fencing(target);
             }
         }

@@ -8,9 +8,11 @@ mod action;
 mod fencing;
 mod lease;
 mod outcome;
+mod ticket;
 
 pub use action::{Action, AttemptId, Operation, UnknownOperation};
 pub use fencing::{FenceOperation, Fencing};
 pub use lease::{Lease, Renewal};
 pub use outcome::{Execution, ExitCode, OUTPUT_MAX, Outcome, REASON_MAX};
 pub use ringwright_cib::agent::{Agent, AgentError, Class};
+pub use ticket::Ticket;

@@ -1,0 +1,42 @@
+//! The intended state of resources, by their meta-attributes and the cluster's options.
+
+use ringwright_cib::options::LEASE;
+use ringwright_cib::primitive::meta;
+use ringwright_cib::value::parse_bool;
+use ringwright_cib::{NvSet, Primitive};
+
+use super::options::has_leases;
+use super::stored_cib::StoredCib;
+use crate::resource::Agent;
+
+/// Returns true if a primitive stops by itself soon after its node has died: it is held on a lease.
+pub(crate) fn expires(
+    base: &StoredCib,
+    primitive: &Primitive,
+    agent: &Agent,
+    meta_sets: &[&[NvSet]],
+) -> bool {
+    let configured = meta(meta_sets, LEASE).and_then(parse_bool);
+    let is_source = || base.dependents().has_source(base.document(), primitive);
+    has_leases(base) && configured.unwrap_or_else(|| agent.is_address() && !is_source())
+}
+
+/// Returns a resource's priority. A promoted instance counts slightly more, unless the priority is zero.
+pub(crate) fn priority(base: &StoredCib, id: &str, promoted: bool) -> i64 {
+    match base.primitive(id).map_or(0, |primitive| primitive.priority) {
+        0 => 0,
+        priority => i64::from(promoted) + priority,
+    }
+}
+
+/// Returns true if a resource, or the one it is an instance of, should run somewhere.
+pub(crate) fn is_wanted(base: &StoredCib, resource: &str) -> bool {
+    let primitive = base.primitive(resource);
+    primitive.is_some_and(|primitive| !primitive.is_stopped)
+}
+
+/// Returns true if the cluster doesn't manage a resource: by its meta-attributes, or in maintenance mode.
+pub(crate) fn is_unmanaged(base: &StoredCib, resource: &str) -> bool {
+    let primitive = base.primitive(resource);
+    base.is_in_maintenance() || primitive.is_some_and(|primitive| primitive.is_unmanaged)
+}

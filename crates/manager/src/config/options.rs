@@ -1,0 +1,33 @@
+//! What the cluster options say about leases and fencing.
+
+use core::time::Duration;
+
+use ringwright_cib::options::LEASE;
+use ringwright_cib::value::{Strictness, parse_bool, parse_duration};
+
+use super::stored_cib::StoredCib;
+use crate::resource::Action;
+
+/// Parses a duration as the scheduler does.
+pub(crate) fn duration(text: &str) -> Option<Duration> {
+    parse_duration(text, Strictness::Lenient)
+}
+
+/// Returns true if leases are enabled.
+pub(crate) fn has_leases(base: &StoredCib) -> bool {
+    base.option(LEASE).and_then(parse_bool) != Some(false)
+}
+
+/// Returns true if the action's resource is held on a lease, given that leases are enabled: it is an address, or its
+/// meta-attribute `ringwright-lease` says that its agent maintains a lease.
+pub(crate) fn is_leased(base: &StoredCib, action: &Action) -> bool {
+    let configured = action.meta.get(LEASE).and_then(|text| parse_bool(text));
+    let ip = action.parameters.get("ip");
+    let is_source = || ip.is_some_and(|ip| base.dependents().is_source(ip));
+    configured.unwrap_or_else(|| action.agent.is_address() && !is_source())
+}
+
+/// Returns true if fencing is enabled.
+pub(crate) fn fences(base: &StoredCib) -> bool {
+    base.setting("stonith-enabled").is_on()
+}

@@ -1,0 +1,93 @@
+//! Replaces this node's [`Ticket`], and keeps those of the others.
+//!
+//! A kernel can only compare a request with what it was told, and write a fixed proof into its answer. Both travel in clear. So each
+//! holder has a ticket of its own, which it tells the members over the ring, and replaces before it can hold anything again.
+//! `docs/INVARIANTS.md` says why a recorded request or proof is then of no use.
+
+use alloc::collections::BTreeMap;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::io::Output;
+use crate::resource::Ticket;
+use crate::sync::message::Message;
+use crate::{Instant, Manager, NodeId};
+
+/// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules.
+const LIFETIME: Duration = Duration::from_secs(2);
+
+/// This node's ticket, and those of the others.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Tickets {
+    secret: [u64; 2],
+    serial: u64,
+    /// When this node's ticket is to be replaced; `None` while it has none.
+    due: Option<Instant>,
+    /// The ticket of each node, as long as that node can't have got another without this one knowing.
+    known: BTreeMap<NodeId, Ticket>,
+}
+
+impl Tickets {
+    pub(crate) fn new(secret: [u64; 2]) -> Self {
+        Self {
+            secret,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the ticket that revokes a node's leases.
+    pub(crate) fn of(&self, node: NodeId) -> Option<Ticket> {
+        self.known.get(&node).copied()
+    }
+
+    /// A member replaced its ticket, or withdrew it.
+    pub(crate) fn on_ticket(&mut self, from: NodeId, ticket: Option<Ticket>) {
+        match ticket {
+            Some(ticket) => self.known.insert(from, ticket),
+            None => self.known.remove(&from),
+        };
+    }
+
+    /// A node joined the ring. It may have shared a quorate ring with an absent one, whose ticket may have been used before that.
+    pub(crate) fn on_joined(&mut self, now: Instant) {
+        self.known.clear();
+        self.due = self.due.map(|_| now);
+    }
+}
+
+impl Manager {
+    /// A membership begins. The ticket of each member may have been used while it was away.
+    pub(crate) fn void_tickets(&mut self, members: &[NodeId]) {
+        self.tickets.known.retain(|node, _| !members.contains(node));
+        if self.tickets.due.take().is_some() {
+            self.outputs.push_back(Output::Ticket(None));
+        }
+    }
+
+    /// Returns when this node's ticket is to be replaced.
+    pub(crate) fn ticket_timeout(&self) -> Option<Instant> {
+        self.tickets.due
+    }
+
+    /// Gives this node a fresh ticket while it holds leases.
+    pub(crate) fn replace_ticket(&mut self) {
+        let is_due = match self.tickets.due {
+            Some(due) => due <= self.now,
+            None => self.needs_ticket(),
+        };
+        if !is_due {
+            return;
+        }
+        self.tickets.serial += 1;
+        let Tickets { secret, serial, .. } = self.tickets;
+        let ticket = self.needs_ticket().then_some(Ticket { secret, serial });
+        self.tickets.due = ticket.map(|_| self.now + LIFETIME);
+        self.outputs.push_back(Output::Ticket(ticket));
+        self.send(&Message::Ticket(ticket));
+    }
+
+    fn needs_ticket(&self) -> bool {
+        self.tickets.secret != [0; 2] && self.leases.is_holding() && self.is_settled()
+    }
+}

@@ -1,0 +1,376 @@
+//! Handles answers of this node's executor: updates its leases, and reports to the other members.
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Ended, Job};
+use crate::input::maintenance::LEASE_EXPIRED;
+use crate::io::{Event, Output};
+use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
+use crate::shared::history::History;
+use crate::shared::report::{Done, Report};
+use crate::sync::message::Message;
+use crate::{Instant, Manager};
+
+/// The failure count that bans a resource from a node.
+const FOR_GOOD: &str = "INFINITY";
+
+impl Manager {
+    /// Handles an executor's answer.
+    pub(crate) fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
+        // Expire leases first: a resource that is then found stopped hasn't failed.
+        self.on_lapsed();
+        if self.on_fence_answer(attempt, &outcome) {
+            return;
+        }
+        if let Some(ended) = self.local.done(self.now, attempt, outcome) {
+            self.on_ended(ended);
+        }
+    }
+
+    pub(crate) fn on_ended(&mut self, ended: Ended) {
+        let Ended {
+            attempt,
+            job,
+            outcome,
+            quiet,
+        } = ended;
+        if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
+            if self.suspended.contains(&job.action.resource) {
+                return;
+            }
+        } else {
+            self.suspended.remove(&job.action.resource);
+        }
+        if self.is_excused(&job, &outcome) {
+            self.lapse(&job.action.resource, &outcome.reason);
+            self.send_report(Report {
+                attempt: attempt.0,
+                step: job.step,
+                ..Report::default()
+            });
+            return;
+        }
+        self.note_lease(&job, &outcome);
+        if quiet {
+            return;
+        }
+        self.calls += 1;
+        let mut record = job.record(self.calls, self.unix());
+        record.transition = self.local.origin(&job);
+        record.set(&outcome);
+        let done = Done {
+            resource: job.action.resource.clone(),
+            agent: job.action.agent.clone(),
+            record,
+        };
+        let attributes = self.count_failure(&done);
+        if !attributes.is_empty() {
+            if job.leased {
+                self.retries.failed(self.now, &done.resource);
+            }
+            let (failures, pause) = self.local.failed(self.now, &done.resource);
+            if !pause.is_zero() {
+                self.event(Event::Pauses {
+                    resource: done.resource.clone(),
+                    failures,
+                    pause,
+                });
+            }
+        }
+        self.send_report(Report {
+            attempt: attempt.0,
+            step: job.step,
+            carried_out: true,
+            done: Some(done),
+            attributes,
+        });
+    }
+
+    /// Returns true if an action came too late for its lease. The resource isn't held then, no failure is counted, and all members plan
+    /// again.
+    fn is_excused(&mut self, job: &Job, outcome: &Outcome) -> bool {
+        let is_start = job.action.operation == Operation::Start;
+        let late = job.leased && outcome.execution == Execution::Cancelled;
+        late && (!is_start || self.retries.late(self.now, &job.action.resource))
+    }
+
+    /// Records a report in this node's status, and sends it to the other members.
+    fn send_report(&mut self, report: Report) {
+        for (name, value) in &report.attributes {
+            self.own.set(name, value.as_deref());
+        }
+        if let Some(done) = &report.done {
+            let new = || History::new(done.agent.clone());
+            let resources = &mut self.own.resources;
+            let history = resources.entry(done.resource.clone()).or_insert_with(new);
+            history.agent.clone_from(&done.agent);
+            history.keep(done.record.clone());
+        }
+        // Without a membership, it will be part of the next introduction.
+        if self.view.is_some() {
+            self.send(&Message::Report(report));
+        }
+    }
+
+    /// Updates the lease after a success or a failure.
+    fn note_lease(&mut self, job: &Job, outcome: &Outcome) {
+        let resource = &job.action.resource;
+        let runs = outcome.runs();
+        match job.action.operation {
+            Operation::Start | Operation::MigrateFrom if job.leased && runs => {
+                if let Some(lease) = job.action.lease {
+                    self.leases.hold(resource, Some(lease.until));
+                }
+            }
+            Operation::Start | Operation::MigrateFrom => self.leases.release(resource),
+            Operation::Monitor if job.leased && runs && self.hold_lease().is_some() => {
+                // Found here, started by an earlier process of this node or from outside the cluster.
+                self.leases.hold(resource, None);
+            }
+            Operation::Monitor if runs => {}
+            Operation::Monitor | Operation::Stop | Operation::MigrateTo => {
+                let gone = match job.action.operation {
+                    Operation::Monitor => ExitCode::NotRunning,
+                    _ => ExitCode::Ok,
+                };
+                if outcome.execution == Execution::Done && outcome.code == gone {
+                    self.leases.on_gone(resource);
+                } else {
+                    self.leases.release(resource);
+                }
+                self.local.drop_unplanned(resource);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the attributes that count a failure, as in Pacemaker: a failed start or stop counts as infinite, others one by
+    /// one, and a probe not at all.
+    fn count_failure(&self, done: &Done) -> Vec<(String, Option<String>)> {
+        let record = &done.record;
+        let probe = record.operation == Operation::Monitor && record.interval_ms == 0;
+        if !record.failed() || probe {
+            return Vec::new();
+        }
+        let suffix = alloc::format!("{}#{}", done.resource, record.key());
+        let name = alloc::format!("fail-count-{suffix}");
+        let fatal = || self.shared.base.setting("start-failure-is-fatal").is_on();
+        let count = match record.operation {
+            Operation::Stop => FOR_GOOD.to_string(),
+            Operation::Start if fatal() => FOR_GOOD.to_string(),
+            _ => match self.own.attributes.get(&name).map(String::as_str) {
+                Some(FOR_GOOD) => FOR_GOOD.to_string(),
+                Some(count) => {
+                    alloc::format!("{}", count.parse::<u32>().unwrap_or(0).saturating_add(1))
+                }
+                None => "1".to_string(),
+            },
+        };
+        let last = alloc::format!("last-failure-{suffix}");
+        let now = alloc::format!("{}", self.unix());
+        alloc::vec![(name, Some(count)), (last, Some(now))]
+    }
+
+    pub(crate) fn on_renewed(&mut self, resource: &str, until: Instant, renewal: Renewal) {
+        let renewed = (renewal == Renewal::Renewed).then_some(until);
+        self.leases.renewed(resource, renewed);
+        // An executor may be the first to notice that a lease has expired.
+        self.on_lapsed();
+        if !self.leases.is_held(resource) {
+            return;
+        }
+        match renewal {
+            Renewal::Renewed => {}
+            Renewal::Lost if self.leases.is_found(resource) => self.restart_on_lease(resource),
+            Renewal::Lost => self.on_taken_away(resource),
+            Renewal::Revoked => self.lapse(resource, "another node revoked this host's leases"),
+            Renewal::TooLate | Renewal::Failed => self.event(Event::NotRenewed {
+                resource: resource.to_string(),
+                renewal,
+            }),
+        }
+    }
+
+    /// Releases resources whose lease has expired.
+    pub(crate) fn on_lapsed(&mut self) {
+        for resource in self.leases.lapsed(self.now) {
+            self.event(Event::Lapsed {
+                resource: resource.clone(),
+            });
+            let is_known = self
+                .local
+                .last_action_as(&resource, Operation::Start)
+                .is_some();
+            if is_known && self.has_services() && self.is_quorate() {
+                self.suspended.insert(resource);
+            } else {
+                self.lapse(&resource, LEASE_EXPIRED);
+            }
+        }
+    }
+
+    /// Starts suspended resources again in place, once the ring is back. No member has missed this node, so all still believe that
+    /// they run here, and the services that depend on them are not restarted.
+    fn resume_suspended(&mut self, lease: Duration) {
+        let is_back =
+            self.ring.synchronised && self.is_quorate() && self.leases.is_fresh(self.now, lease);
+        if is_back && !self.suspended.is_empty() {
+            // They stay suspended until the start begins, as a new transition drops waiting jobs.
+            for resource in self.suspended.clone() {
+                self.local.drop_unplanned(&resource);
+                self.restart_on_lease(&resource);
+            }
+            self.begin_local();
+        }
+    }
+
+    /// Reports suspended resources as stopped, as another node may have them now.
+    pub(crate) fn give_up_suspended(&mut self) {
+        for resource in core::mem::take(&mut self.suspended) {
+            self.local.drop_unplanned(&resource);
+            self.lapse(&resource, LEASE_EXPIRED);
+        }
+    }
+
+    /// Returns the history of a resource if all members know that it may be here.
+    fn held(&self, resource: &str) -> Option<&History> {
+        let history = self.own.resources.get(resource)?;
+        history.may_hold().then_some(history)
+    }
+
+    /// Puts a resource that an earlier process left here on a lease, by starting it again. This start isn't planned, so it
+    /// only happens while all members know that the resource is here. If it was forgotten or found stopped, another node may be
+    /// its next holder.
+    fn restart_on_lease(&mut self, resource: &str) {
+        self.leases.release(resource);
+        let Some(history) = self.held(resource) else {
+            return;
+        };
+        // The last action may be a recurring one, whose parameters differ.
+        let found = history.records().get("last_0");
+        let digests = found.map(|found| found.digests.clone()).unwrap_or_default();
+        if let Some(start) = self.local.last_action_as(resource, Operation::Start) {
+            let ended = self.local.push(Job {
+                leased: true,
+                digests,
+                ..start
+            });
+            self.emit(ended);
+        }
+    }
+
+    /// Drops the jobs that haven't started, and returns their transition steps. No plan would repeat a start in place, as all members
+    /// believe that the resource runs here. So it counts as found again, and the next renewal starts it.
+    pub(crate) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
+        let dropped = self.local.drop_waiting();
+        for job in dropped.iter().filter(|job| job.step.is_none()) {
+            let resource = &job.action.resource;
+            if job.action.operation == Operation::Start && !self.suspended.contains(resource) {
+                self.leases.hold(resource, None);
+            }
+        }
+        dropped.into_iter().filter_map(|job| job.step).collect()
+    }
+
+    /// Handles a resource that was lost before its lease expired, with the result that its next monitor would have.
+    fn on_taken_away(&mut self, resource: &str) {
+        let reason = "it was removed from outside the cluster";
+        match self.local.recurring_of(resource) {
+            Some(job) => self.on_ended(Ended {
+                attempt: AttemptId(0),
+                job,
+                outcome: Outcome::done(ExitCode::NotRunning).because(reason),
+                quiet: false,
+            }),
+            None => self.lapse(resource, reason),
+        }
+    }
+
+    pub(crate) fn renew(&mut self) {
+        let Some(lease) = self.hold_lease() else {
+            self.give_up_suspended();
+            return self.restart_without_lease();
+        };
+        self.resume_suspended(lease);
+        for (resource, until) in self.leases.renewals(self.now, lease) {
+            self.outputs.push_back(Output::Renew { resource, until });
+        }
+    }
+
+    /// Leases were turned off: restarts resources without one before their last lease expires.
+    fn restart_without_lease(&mut self) {
+        let held: Vec<_> = self.leases.held().map(|(id, _)| id.to_string()).collect();
+        if held.is_empty() {
+            return;
+        }
+        for resource in held {
+            self.restart_on_lease(&resource);
+        }
+        self.begin_local();
+    }
+
+    /// Reports that a resource is no longer held here, as if a probe had found it stopped.
+    pub(crate) fn lapse(&mut self, resource: &str, reason: &str) {
+        self.leases.release(resource);
+        let Some(history) = self.held(resource) else {
+            return;
+        };
+        let agent = history.agent.clone();
+        let last = history.records().get("last_0");
+        let digests = last.map(|last| last.digests.clone()).unwrap_or_default();
+        let ended = self.local.cancel_recurring(resource, |_| true);
+        self.emit(ended);
+        self.calls += 1;
+        let found = Outcome::done(ExitCode::NotRunning).because(reason);
+        let job = Job {
+            step: None,
+            action: Action {
+                attempt: AttemptId(0),
+                resource: resource.to_string(),
+                agent: agent.clone(),
+                operation: Operation::Monitor,
+                interval: Duration::ZERO,
+                timeout: Duration::ZERO,
+                parameters: BTreeMap::new(),
+                meta: BTreeMap::new(),
+                lease: None,
+            },
+            expected: ExitCode::NotRunning.into(),
+            digests,
+            leased: true,
+        };
+        let mut record = job.record(self.calls, self.unix());
+        record.set(&found);
+        let resource = resource.to_string();
+        self.send_report(Report {
+            done: Some(Done {
+                resource,
+                agent,
+                record,
+            }),
+            ..Report::default()
+        });
+    }
+
+    /// Stops everything this node holds, since it can no longer follow the other members.
+    pub(crate) fn stop_all(&mut self) {
+        self.planning.transition = None;
+        self.local.drop_waiting();
+        let held: Vec<_> = self.own.holdings().map(ToString::to_string).collect();
+        for resource in held {
+            self.stop_unplanned(&resource);
+        }
+    }
+
+    /// Stops a resource outside any transition, and renews its lease no more.
+    pub(crate) fn stop_unplanned(&mut self, resource: &str) {
+        self.leases.release(resource);
+        if let Some(stop) = self.local.last_action_as(resource, Operation::Stop) {
+            let ended = self.local.push(stop);
+            self.emit(ended);
+        }
+    }
+}

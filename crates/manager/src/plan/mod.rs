@@ -1,0 +1,368 @@
+//! Turns the shared state into steps to carry out. Only this module translates placement's steps.
+
+pub(crate) mod changes;
+pub(crate) mod leaving;
+pub(crate) mod state;
+pub(crate) mod transition;
+pub(crate) mod unfinished;
+pub(crate) mod warnings;
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::time::Duration;
+
+use ringwright_cib::primitive::{self, base_id};
+use ringwright_cib::{Attrs, Cib, Text};
+use ringwright_placement::{self as placement, Options, place};
+
+use self::unfinished::is_busy;
+use super::Situation;
+use super::fencing::{self, NotFencedReason};
+use super::graph::{Graph, Step, Work};
+use crate::NodeId;
+use crate::config::options;
+use crate::input::cib::{SOURCE, placement_input};
+use crate::input::{maintenance, unplugged};
+use crate::resource::{Action, Agent, AttemptId, FenceOperation, Operation};
+use crate::shared::history::DIGEST;
+use crate::shared::status::Presence;
+use crate::support::refusals;
+
+/// The steps from the current state to the desired one, and the nodes that aren't fenced although placement asks for it.
+#[derive(Debug, Default)]
+pub(crate) struct Planned {
+    pub(crate) graph: Graph,
+    pub(crate) spared: BTreeMap<NodeId, NotFencedReason>,
+    /// Descriptions of steps that placement asks for and no member can carry out.
+    pub(crate) impossible: BTreeSet<String>,
+}
+
+/// Makes a plan. It only depends on the situation, so all members make the same one.
+pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
+    let shared = situation.shared;
+    let whole = shared.cib(situation.quorate, Some(situation.dc));
+    let unrunnable = refusals::unrunnable(&shared.base);
+    let mut cib = placement_input(shared, whole, situation.heard, &unrunnable);
+    maintenance::resume(shared, &mut cib);
+    ban_unfit_members(situation, &mut cib);
+    let asked = Options {
+        now: i64::try_from(shared.now).ok(),
+        instructions: true,
+        ..Options::default()
+    };
+    let mut placed = place(&cib, &asked).map_err(|refused| refused.to_string())?;
+    if let Some(other) = unplugged::place_without(shared, &cib, &placed, &asked) {
+        (cib, placed) = other;
+    }
+    let mut planner = Planner {
+        situation,
+        names: names(situation, &cib),
+        cib: &cib,
+        unrunnable,
+        planned: Planned::default(),
+        heard: false,
+    };
+    let mut left_out = BTreeSet::new();
+    let mut done = BTreeSet::new();
+    // Steps in a cycle would wait forever. Placement's order breaks the cycle at its first step.
+    for place in placed.graph.sequence() {
+        let number = |place: usize| u32::try_from(place + 1).unwrap_or(u32::MAX);
+        let (id, step) = (number(place), &placed.graph.steps[place]);
+        let before = step.waits_for.iter().map(|before| number(*before));
+        let mut after: BTreeSet<u32> = before.filter(|before| done.contains(before)).collect();
+        done.insert(id);
+        // Fencings run one after another, but none depends on the success of another.
+        if step.fence.is_some() {
+            after.retain(|before| !left_out.contains(before));
+        }
+        let blocked = after.iter().any(|before| left_out.contains(before));
+        match planner.work(step) {
+            Verdict::Do(work) if !blocked && !is_busy(situation.busy, &work) => {
+                planner.planned.graph.steps.push(Step { id, work, after });
+            }
+            Verdict::Skip => {}
+            _ => {
+                left_out.insert(id);
+            }
+        }
+    }
+    let mut made = planner.planned;
+    made.graph.steps.sort_by_key(|step| step.id);
+    made.graph.recheck = Some(recheck(situation));
+    Ok(made)
+}
+
+/// Returns all nodes by name, including those that are only configured.
+fn names(situation: &Situation<'_>, cib: &Cib) -> BTreeMap<String, NodeId> {
+    let configured = cib.nodes.iter().filter_map(|node| {
+        let id = node.attrs.id().parse().ok()?;
+        Some((node.attrs.get("uname")?.to_string(), NodeId(id)))
+    });
+    let seen = situation.shared.nodes.iter();
+    let seen = seen.map(|(id, status)| (status.name.clone(), *id));
+    configured.chain(seen).collect()
+}
+
+/// Keeps members with an older feature version or a duplicate name from running anything.
+fn ban_unfit_members(situation: &Situation<'_>, cib: &mut Cib) {
+    let (_, newest) = situation.features;
+    for (id, status) in &situation.shared.nodes {
+        let may_run = status.feature >= newest && !status.has_duplicate_name();
+        if status.presence != Presence::Member || may_run {
+            continue;
+        }
+        let id = id.to_string();
+        for node in cib.nodes.iter_mut().filter(|node| node.attrs.id() == id) {
+            let mut set = placement::cib::NvSet::default();
+            set.attrs.set("id", &format!("ringwright-outdated-{id}"));
+            let mut pair = Attrs::default();
+            pair.set("id", &format!("ringwright-outdated-{id}-standby"));
+            pair.set("name", "standby");
+            pair.set("value", "on");
+            set.pairs.push(pair);
+            node.attributes.insert(0, set);
+        }
+    }
+}
+
+/// Decision on one of placement's steps.
+#[expect(
+    clippy::large_enum_variant,
+    reason = "only one exists at a time, and most hold work"
+)]
+enum Verdict {
+    Do(Work),
+    /// Nothing to do. Steps that wait for it continue.
+    Skip,
+    /// Not carried out, and neither are steps that wait for it.
+    LeaveOut,
+}
+
+/// Translates placement's steps.
+struct Planner<'a> {
+    situation: &'a Situation<'a>,
+    names: BTreeMap<String, NodeId>,
+    cib: &'a Cib,
+    /// Resources that can't be run and are left as they are.
+    unrunnable: BTreeMap<String, String>,
+    planned: Planned,
+    /// True if the plan already fences an online node.
+    heard: bool,
+}
+
+impl Planner<'_> {
+    fn work(&mut self, step: &placement::Step) -> Verdict {
+        let node = step
+            .node
+            .as_deref()
+            .and_then(|name| self.names.get(name))
+            .copied();
+        if let (Some(how), false) = (&step.fence, step.pseudo) {
+            let name = step.node.as_deref().unwrap_or("");
+            return self.fence(node, name, how);
+        }
+        let resource = || {
+            let history = step.history.as_ref().or(step.resource.as_ref());
+            history.map(ToString::to_string).unwrap_or_default()
+        };
+        let Some(node) = node.filter(|_| !step.pseudo) else {
+            return Verdict::Do(Work::Point(step.key.clone()));
+        };
+        let work = match step.task.as_str() {
+            "cancel" => {
+                let order = step.instructions.as_ref();
+                let operation = order
+                    .and_then(|order| order.cancels.as_deref())
+                    .unwrap_or("monitor");
+                Work::Cancel {
+                    node,
+                    resource: resource(),
+                    key: format!("{operation}_{}", step.interval_ms),
+                }
+            }
+            "clear_failcount" => Work::Forgive {
+                node,
+                resource: resource(),
+            },
+            "delete" => Work::Forget {
+                node,
+                resource: resource(),
+            },
+            // A leaving node leaves by itself once it holds nothing.
+            "do_shutdown" => Work::Point(step.key.clone()),
+            _ if self.unrunnable.contains_key(base_id(&resource())) => return Verdict::Skip,
+            task => match (&step.agent, &step.instructions) {
+                (Some(agent), Some(order)) => {
+                    match agent_work(step, node, &resource(), task, agent, order) {
+                        Ok(work) => self.with_time(work),
+                        Err(why) => {
+                            self.planned.impossible.insert(why);
+                            return Verdict::LeaveOut;
+                        }
+                    }
+                }
+                _ => Work::Point(step.key.clone()),
+            },
+        };
+        Verdict::Do(work)
+    }
+
+    /// Raises the timeout of a deleted resource's stop: the configured one was deleted with the resource.
+    fn with_time(&self, mut work: Work) -> Work {
+        if let Work::Agent { action, .. } = &mut work
+            && action.operation == Operation::Stop
+            && self
+                .situation
+                .shared
+                .base
+                .agent_of(&action.resource)
+                .is_none()
+        {
+            action.timeout = action.timeout.max(DELETED);
+        }
+        work
+    }
+
+    fn fence(&mut self, target: Option<NodeId>, name: &str, how: &str) -> Verdict {
+        let operation = match how {
+            "off" => FenceOperation::Off,
+            "on" => FenceOperation::On,
+            _ => FenceOperation::Reboot,
+        };
+        let Some(target) = target else {
+            let why = format!("{name} cannot be fenced: its id is not a node id");
+            self.planned.impossible.insert(why);
+            return Verdict::LeaveOut;
+        };
+        let failed = self.situation.shared.unfenced.get(&target);
+        let judged = fencing::judge(self.situation, target, self.heard).and_then(|()| {
+            let waits = failed.is_some_and(|failed| failed.waits);
+            if waits {
+                Err(NotFencedReason::Later)
+            } else {
+                Ok(())
+            }
+        });
+        if let Err(spared) = judged {
+            self.planned.spared.insert(target, spared);
+            return Verdict::LeaveOut;
+        }
+        self.heard |= self.situation.heard.contains(&target);
+        Verdict::Do(Work::Fence {
+            target,
+            operation,
+            plan: fencing::plan(self.situation, self.cib, target, name),
+        })
+    }
+}
+
+/// Timeout of an operation with `timeout=0`, which means no limit in Pacemaker.
+const UNLIMITED: Duration = Duration::from_hours(1);
+
+/// Minimum timeout of a deleted resource's stop.
+const DELETED: Duration = Duration::from_mins(5);
+
+type AgentName = (Text, Option<Text>, Text);
+
+fn agent_work(
+    step: &placement::Step,
+    node: NodeId,
+    resource: &str,
+    task: &str,
+    (class, provider, kind): &AgentName,
+    order: &placement::Instructions,
+) -> Result<Work, String> {
+    let name = match provider {
+        Some(provider) => format!("{class}:{provider}:{kind}"),
+        None => format!("{class}:{kind}"),
+    };
+    let agent: Agent = name.parse().map_err(|e| format!("{resource}: {e}"))?;
+    let operation: Operation = task.parse().map_err(|e| format!("{resource}: {e}"))?;
+    let owned = |map: &BTreeMap<Text, Text>| {
+        map.iter()
+            .map(|(k, v)| (k.to_string(), v.to_string()))
+            .collect()
+    };
+    let mut digests = BTreeMap::from([(DIGEST.to_string(), order.digest.to_string())]);
+    if let Some(peer) = &step.peer {
+        let own = order
+            .meta
+            .get("on_node")
+            .map(ToString::to_string)
+            .unwrap_or_default();
+        let (source, target) = match operation {
+            Operation::MigrateTo => (own, peer.to_string()),
+            _ => (peer.to_string(), own),
+        };
+        digests.insert("migrate_source".to_string(), source);
+        digests.insert("migrate_target".to_string(), target);
+    }
+    let mut parameters: BTreeMap<String, String> = owned(&order.parameters);
+    parameters.remove(SOURCE);
+    let timeout = match order.timeout_ms {
+        0 => UNLIMITED,
+        timeout => Duration::from_millis(timeout.into()),
+    };
+    // Only for fence devices.
+    let own = parameters.get("pcmk_monitor_timeout");
+    let own = own
+        .filter(|_| agent.is_device())
+        .and_then(|text| options::duration(text));
+    let mut meta: BTreeMap<String, String> = owned(&order.meta);
+    for name in ["migrate_source", "migrate_target"] {
+        if let Some(value) = digests.get(name) {
+            meta.insert(name.to_string(), value.clone());
+        }
+    }
+    Ok(Work::Agent {
+        node,
+        action: Action {
+            attempt: AttemptId(0),
+            resource: resource.to_string(),
+            agent,
+            operation,
+            interval: Duration::from_millis(step.interval_ms.into()),
+            timeout: own.unwrap_or(timeout),
+            parameters,
+            meta,
+            lease: None,
+        },
+        expected: u8::try_from(step.expects).unwrap_or(0),
+        digests,
+    })
+}
+
+/// Returns when time alone may change the result: a failure expires, or a rule's date passes.
+fn recheck(situation: &Situation<'_>) -> u64 {
+    let shared = situation.shared;
+    let interval = shared.base.setting("cluster-recheck-interval").period();
+    let latest = shared.now + interval.as_secs().max(1);
+    let timeouts: BTreeMap<_, _> = primitive::primitives(shared.base.document())
+        .into_iter()
+        .filter_map(|(primitive, meta)| {
+            let own = primitive::meta(&meta, "failure-timeout");
+            let defaults = &shared.base.document().rsc_defaults;
+            let text = own.or_else(|| primitive::value(defaults, "failure-timeout"))?;
+            Some((primitive.attrs.id(), options::duration(text)?.as_secs()))
+        })
+        .collect();
+    let failures = shared.nodes.values().flat_map(|node| &node.attributes);
+    let expiries = failures.filter_map(|(name, at)| {
+        let (resource, _) = name.strip_prefix("last-failure-")?.split_once('#')?;
+        let timeout = timeouts
+            .get(base_id(resource))
+            .filter(|timeout| **timeout > 0)?;
+        // One second later, so that it has certainly expired.
+        Some(at.parse::<u64>().ok()?.saturating_add(timeout + 1))
+    });
+    let now = i64::try_from(shared.now).unwrap_or(i64::MAX);
+    let date = placement::next_date(shared.base.document(), now);
+    let date = date.and_then(|at| u64::try_from(at).ok());
+    expiries
+        .filter(|at| *at > shared.now)
+        .chain(date)
+        .min()
+        .unwrap_or(latest)
+        .min(latest)
+}

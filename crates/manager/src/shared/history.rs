@@ -1,0 +1,417 @@
+//! Results of agents on a node: the last outcome of each operation, as in the status section of a CIB.
+
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::cell::OnceCell;
+
+use ringwright_cib::{HistoryEntry, HistoryResource, shared_text};
+use serde::{Deserialize, Serialize};
+
+use crate::resource::{Agent, ExitCode, Operation, Outcome};
+
+/// Written where Pacemaker has the id of the controller that made a transition: here, all members make it.
+pub(crate) const CONTROLLER: &str = "72696e67-7772-6967-6874-000000000000";
+
+/// Key of the digest of all parameters in [`Record::digests`].
+pub(crate) const DIGEST: &str = "op-digest";
+
+/// The outcome of one operation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// Increases with every operation on the node, which gives their order.
+    pub call: u32,
+    /// The operation.
+    pub operation: Operation,
+    /// Interval of a recurring operation in milliseconds; 0 for all others.
+    pub interval_ms: u32,
+    /// `op-status` in a CIB; 0 means done.
+    pub status: u8,
+    /// OCF exit code.
+    pub code: u8,
+    /// The exit code that the planner expected.
+    pub expected: u8,
+    /// The transition, and the step in it.
+    pub transition: (u32, u32),
+    /// When the outcome last changed, in seconds since 1970.
+    pub changed: u64,
+    /// Time taken, in milliseconds.
+    pub took_ms: u32,
+    /// The reason, in one line.
+    pub reason: String,
+    /// Digests of the parameters used: attributes of `lrm_rsc_op` such as `op-digest`.
+    pub digests: BTreeMap<String, String>,
+}
+
+impl Record {
+    /// Sets the outcome.
+    pub(crate) fn set(&mut self, outcome: &Outcome) {
+        self.status = outcome.execution.op_status();
+        self.code = outcome.code.into();
+        self.took_ms = u32::try_from(outcome.took.as_millis()).unwrap_or(u32::MAX);
+        self.reason.clone_from(&outcome.reason);
+        // If an agent returns this for a stop, it found nothing running, which is the desired result.
+        if self.operation == Operation::Stop && outcome.code == ExitCode::NotRunning {
+            self.code = 0;
+        }
+    }
+
+    /// Returns true if the agent itself tried to stop the resource and failed or timed out. An agent that is missing, lacks
+    /// privileges or doesn't support the action says nothing about the machine.
+    #[must_use]
+    pub fn is_refusal_to_stop(&self) -> bool {
+        let tried = matches!((self.status, self.code), (2, _) | (0, 1 | 8..));
+        self.operation == Operation::Stop && tried
+    }
+
+    /// Returns true if the outcome isn't what the planner expected.
+    #[must_use]
+    pub fn failed(&self) -> bool {
+        let is_other = self.status != 0 || self.code != self.expected;
+        // The result of a notification is ignored.
+        is_other && self.operation != Operation::Notify
+    }
+
+    /// Digest of the parameters used.
+    pub(crate) fn digest(&self) -> &str {
+        self.digests.get(DIGEST).map_or("", String::as_str)
+    }
+
+    /// Returns the operation and interval as in `fail-count-RSC#start_0`.
+    #[must_use]
+    pub fn key(&self) -> String {
+        format!("{}_{}", self.operation, self.interval_ms)
+    }
+
+    fn entry(&self, resource: &str, slot: &str) -> HistoryEntry {
+        let (transition, step) = self.transition;
+        let mut entry = HistoryEntry {
+            id: format!("{resource}_{slot}").into(),
+            operation: shared_text(self.operation.name()),
+            key: Some(format!("{resource}_{}", self.key()).into()),
+            interval_ms: self.interval_ms,
+            call_id: i32::try_from(self.call).unwrap_or(i32::MAX),
+            rc: self.code.into(),
+            status: self.status.into(),
+            transition_key: Some(
+                format!("{step}:{transition}:{}:{CONTROLLER}", self.expected).into(),
+            ),
+            last_rc_change: i64::try_from(self.changed).ok(),
+            exec_time: Some(self.took_ms),
+            queue_time: Some(0),
+            ..HistoryEntry::default()
+        };
+        if !self.reason.is_empty() {
+            entry.rare_mut().exit_reason = Some(self.reason.as_str().into());
+        }
+        for (name, value) in &self.digests {
+            let value = Some(value.as_str().into());
+            match name.as_str() {
+                DIGEST => entry.digest = value,
+                "op-restart-digest" => entry.rare_mut().restart_digest = value,
+                "op-force-restart" => entry.rare_mut().force_restart = value,
+                "migrate_source" => entry.rare_mut().migrate_source = value,
+                "migrate_target" => entry.rare_mut().migrate_target = value,
+                _ => entry.extra.set(name, value.as_deref().unwrap_or("")),
+            }
+        }
+        entry
+    }
+}
+
+/// History of a resource on a node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct History {
+    /// The resource's agent.
+    pub agent: Agent,
+    records: BTreeMap<String, Record>,
+    #[serde(skip)]
+    derived: Derived,
+}
+
+/// Values derived from the records when first needed: each plan reads the histories of all resources on all nodes.
+#[derive(Clone, Debug, Default)]
+struct Derived {
+    /// The history as in a CIB.
+    converted: OnceCell<Arc<HistoryResource>>,
+    failed_to_stop: OnceCell<bool>,
+}
+
+impl PartialEq for Derived {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for Derived {}
+
+impl History {
+    pub(crate) fn new(agent: Agent) -> Self {
+        Self {
+            agent,
+            records: BTreeMap::new(),
+            derived: Derived::default(),
+        }
+    }
+
+    /// The last outcomes, by the suffix that a CIB adds to the resource's id: `last_0`, `last_failure_0`, `monitor_30000`.
+    #[must_use]
+    pub fn records(&self) -> &BTreeMap<String, Record> {
+        &self.records
+    }
+
+    /// Returns the records for a change.
+    fn records_mut(&mut self) -> &mut BTreeMap<String, Record> {
+        self.derived = Derived::default();
+        &mut self.records
+    }
+
+    /// Forgets an outcome.
+    pub(crate) fn forget(&mut self, slot: &str) {
+        self.records_mut().remove(slot);
+    }
+
+    /// Stores an outcome where a CIB has it. A failure is kept beside the last success. Notifications change nothing, and aren't kept.
+    pub(crate) fn keep(&mut self, record: Record) {
+        if record.operation == Operation::Notify {
+            return;
+        }
+        let failed = record.failed();
+        if matches!(
+            record.operation,
+            Operation::MigrateTo | Operation::MigrateFrom
+        ) {
+            self.records_mut().insert(record.key(), record.clone());
+        }
+        if record.interval_ms == 0 {
+            let found_nothing = record.operation == Operation::Monitor && record.code == 7;
+            if !failed && (record.operation == Operation::Stop || found_nothing) {
+                self.forget_recurring();
+            }
+            self.records_mut()
+                .insert("last_0".to_string(), record.clone());
+        } else if !failed {
+            self.records_mut().insert(record.key(), record.clone());
+        }
+        if failed {
+            self.records_mut()
+                .insert("last_failure_0".to_string(), record);
+        }
+    }
+
+    /// Forgets the last failure, unless there is no newer record of where the resource is.
+    pub(crate) fn forgive(&mut self) {
+        let call = |slot| self.records.get(slot).map(|record| record.call);
+        if call("last_0") > call("last_failure_0") {
+            self.forget("last_failure_0");
+        }
+    }
+
+    /// Removes the outcomes of recurring operations, which no longer run.
+    pub(crate) fn forget_recurring(&mut self) {
+        self.records_mut()
+            .retain(|slot, record| record.interval_ms == 0 || slot == "last_failure_0");
+    }
+
+    /// Returns true if the resource may be held here, according to the last records. A failed operation may have had some
+    /// effect.
+    #[must_use]
+    pub fn may_hold(&self) -> bool {
+        let mut records: Vec<_> = self.records.values().collect();
+        records.sort_by_key(|record| record.call);
+        records.into_iter().fold(false, |held, record| {
+            use Operation::{Demote, MigrateFrom, MigrateTo, Monitor, Promote, Start, Stop};
+            match (record.operation, record.status, record.code) {
+                // A missing agent holds nothing either.
+                (Stop | MigrateTo, 0, 0) | (Monitor, 0, 7) | (Monitor, _, 5) | (Monitor, 7, _) => {
+                    false
+                }
+                (Start | Stop | Promote | Demote | MigrateFrom | MigrateTo | Monitor, ..) => true,
+                _ => held,
+            }
+        })
+    }
+
+    /// Returns the digest of its parameters if the resource certainly runs here: it was started or found here, and since
+    /// then no stop was tried and no monitor has missed it. A failed start proves nothing.
+    pub(crate) fn held(&self) -> Option<&str> {
+        let mut records: Vec<_> = self.records.values().collect();
+        records.sort_by_key(|record| record.call);
+        let held = records.into_iter().fold(false, |held, record| {
+            let well = record.status == 0 && matches!(record.code, 0 | 8 | 190 | 191);
+            match record.operation {
+                Operation::Start | Operation::MigrateFrom => well,
+                Operation::Monitor if well => true,
+                Operation::Monitor if record.code == 7 => false,
+                Operation::Stop | Operation::MigrateTo => false,
+                _ => held,
+            }
+        });
+        let last = self.records.get("last_0").filter(|_| held)?;
+        Some(last.digest())
+    }
+
+    /// Returns true if the resource was promoted, according to the last records.
+    pub(crate) fn is_promoted(&self) -> bool {
+        let mut records: Vec<_> = self.records.values().collect();
+        records.sort_by_key(|record| record.call);
+        records.into_iter().fold(false, |promoted, record| {
+            match (record.operation, record.code) {
+                (Operation::Promote, 0) | (Operation::Monitor, 8) => true,
+                (Operation::Monitor | Operation::Notify, _) => promoted,
+                _ => false,
+            }
+        })
+    }
+
+    /// Returns the last operation if it was a stop that failed.
+    pub(crate) fn failed_stop(&self) -> Option<&Record> {
+        let failed = |record: &&Record| record.operation == Operation::Stop && record.failed();
+        let last = || self.records.get("last_0").filter(failed);
+        let cached = &self.derived.failed_to_stop;
+        cached.get_or_init(|| last().is_some()).then(last).flatten()
+    }
+
+    /// Returns the history as in a CIB. `id` is the resource's, always the same one.
+    pub(crate) fn resource(&self, id: &str) -> Arc<HistoryResource> {
+        let convert = || Arc::new(self.convert(id));
+        Arc::clone(self.derived.converted.get_or_init(convert))
+    }
+
+    fn convert(&self, id: &str) -> HistoryResource {
+        let provider = Some(self.agent.provider.as_str()).filter(|p| !p.is_empty());
+        HistoryResource {
+            id: id.into(),
+            class: shared_text(self.agent.class.name()),
+            provider: provider.map(shared_text),
+            kind: shared_text(&self.agent.kind),
+            ops: self
+                .records
+                .iter()
+                .map(|(slot, record)| record.entry(id, slot))
+                .collect(),
+            ..HistoryResource::default()
+        }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+
+    pub(crate) fn record(call: u32, operation: Operation, code: u8) -> Record {
+        Record {
+            call,
+            operation,
+            interval_ms: 0,
+            status: 0,
+            code,
+            expected: 0,
+            transition: (1, 2),
+            changed: 0,
+            took_ms: 0,
+            reason: String::new(),
+            digests: BTreeMap::new(),
+        }
+    }
+
+    fn after(records: &[Record]) -> History {
+        let mut history = History::new(Agent::ocf("heartbeat", "IPaddr2"));
+        for record in records {
+            history.keep(record.clone());
+        }
+        history
+    }
+
+    #[test]
+    fn started_resource_is_held_until_stopped() {
+        let probe = Record {
+            expected: 7,
+            ..record(1, Operation::Monitor, 7)
+        };
+        let start = record(2, Operation::Start, 0);
+        let failed_stop = record(3, Operation::Stop, 1);
+        let stop = record(4, Operation::Stop, 0);
+        let mut known = Vec::new();
+        for (record, held) in [
+            (probe, false),
+            (start, true),
+            (failed_stop, true),
+            (stop, false),
+        ] {
+            known.push(record);
+            assert_eq!(after(&known).may_hold(), held, "{:?}", known.last());
+            let is_certain = known.last().map(|record| record.operation) == Some(Operation::Start);
+            assert_eq!(
+                after(&known).held().is_some(),
+                is_certain,
+                "{:?}",
+                known.last()
+            );
+        }
+    }
+
+    #[test]
+    fn failed_start_may_hold_the_resource() {
+        let failed = after(&[record(2, Operation::Start, 1)]);
+        assert!(failed.may_hold());
+        assert_eq!(failed.held(), None);
+        let stopped = after(&[
+            record(2, Operation::Start, 1),
+            record(3, Operation::Stop, 0),
+        ]);
+        assert_eq!(stopped.held(), None);
+        let digests = BTreeMap::from([(DIGEST.to_string(), "a".to_string())]);
+        let found = Record {
+            expected: 7,
+            digests,
+            ..record(2, Operation::Monitor, 0)
+        };
+        assert_eq!(after(&[found]).held(), Some("a"));
+    }
+
+    #[test]
+    fn failed_monitor_keeps_the_last_success() {
+        let well = Record {
+            interval_ms: 30_000,
+            ..record(3, Operation::Monitor, 0)
+        };
+        let ill = Record {
+            call: 4,
+            code: 7,
+            ..well.clone()
+        };
+        let history = after(&[record(2, Operation::Start, 0), well.clone(), ill.clone()]);
+        assert_eq!(history.records["monitor_30000"], well);
+        assert_eq!(history.records["last_failure_0"], ill);
+        assert!(!history.may_hold());
+        let stopped = after(&[well, ill, record(5, Operation::Stop, 0)]);
+        assert_eq!(
+            stopped.records.keys().collect::<Vec<_>>(),
+            ["last_0", "last_failure_0"]
+        );
+    }
+
+    #[test]
+    fn missing_agent_is_no_refusal_to_stop() {
+        let after_stop = |status, code| {
+            let stop = Record {
+                status,
+                ..record(3, Operation::Stop, code)
+            };
+            let history = after(&[record(2, Operation::Start, 0), stop]);
+            let failed = history.failed_stop()?;
+            Some(failed.is_refusal_to_stop())
+        };
+        assert_eq!(after_stop(0, 0), None);
+        for (status, code) in [(0, 1), (0, 8), (0, 137), (2, 1)] {
+            assert_eq!(after_stop(status, code), Some(true), "{status} {code}");
+        }
+        // Unimplemented, not allowed, not installed, not configured; not supported, not run, not there.
+        for (status, code) in [(0, 3), (0, 4), (0, 5), (0, 6), (3, 3), (4, 1), (7, 5)] {
+            assert_eq!(after_stop(status, code), Some(false), "{status} {code}");
+        }
+    }
+}

@@ -1,0 +1,4 @@
+//! What this manager refuses, or warns about: `refusals` is the one list.
+
+pub(crate) mod constraints;
+pub(crate) mod refusals;

@@ -1,0 +1,170 @@
+//! Stores the configuration on the disks of all members. A change is answered once it is on each disk.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::asked::AskedProgress;
+use super::message::Message;
+use crate::config::stored_cib::{CibVersion, ConfigMark};
+use crate::io::Output;
+use crate::shared::change::ChangeError;
+use crate::{Instant, Manager, NodeId};
+
+/// Time after which a caller is answered although some members haven't stored the change.
+const STORE_MAX: Duration = Duration::from_secs(30);
+
+/// Time after which a warning names members that haven't stored the configuration.
+const STORE_LATE: Duration = Duration::from_secs(5);
+
+/// The lease option of an earlier configuration.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct LeaseOption {
+    pub(crate) lease: Option<Duration>,
+    /// The option isn't set.
+    pub(crate) is_default: bool,
+}
+
+/// How far the configuration is on this node's disk.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Storage {
+    /// The last configuration passed to the store and when that was, and the last one it has stored.
+    storing: ConfigMark,
+    since: Instant,
+    durable: ConfigMark,
+    /// The lease option of the last configuration that was stored everywhere.
+    pub(crate) lease_before: Option<LeaseOption>,
+}
+
+impl Storage {
+    pub(crate) fn new(stored: ConfigMark, now: Instant) -> Self {
+        Self {
+            storing: stored,
+            since: now,
+            durable: stored,
+            lease_before: None,
+        }
+    }
+}
+
+impl Manager {
+    /// Returns true if this node has stored the current configuration.
+    #[must_use]
+    pub fn is_stored(&self) -> bool {
+        self.storage.durable == self.storage.storing
+    }
+
+    /// Stores the configuration if it has changed, and reports it to the other members once it is on disk.
+    pub(crate) fn store_config(&mut self) {
+        let mark = self.shared.base.mark();
+        if self.storage.storing != mark {
+            self.storage.storing = mark;
+            self.storage.since = self.now;
+            self.outputs
+                .push_back(Output::Store(self.shared.base.clone()));
+        }
+        self.report_stored();
+    }
+
+    /// The configuration is on disk.
+    pub(crate) fn on_durable(&mut self, mark: ConfigMark) {
+        self.storage.durable = mark;
+        self.report_stored();
+    }
+
+    fn report_stored(&mut self) {
+        let ConfigMark {
+            term, configured, ..
+        } = self.storage.durable;
+        if self.is_quorate() && self.storage.durable == self.shared.base.mark() {
+            self.send(&Message::Stored {
+                term,
+                version: configured,
+            });
+        }
+    }
+
+    /// A member has stored a configuration.
+    pub(crate) fn on_stored(&mut self) {
+        let is_stored = |term, version: CibVersion| {
+            let view = self.view.as_ref();
+            view.is_some_and(|view| view.is_stored((term, version.configured())))
+        };
+        let base = &self.shared.base;
+        let whole = is_stored(base.term(), base.version());
+        let made = self.made();
+        let stored = made.filter(|(_, term, version, _)| is_stored(*term, *version));
+        let stored: Vec<_> = stored.map(|(id, _, version, _)| (id, version)).collect();
+        if whole {
+            let now = self.lease_option();
+            let is_changed = |before: &LeaseOption| match (before.is_default, now.is_default) {
+                (true, true) => false,
+                (false, true) => true,
+                _ => before.lease > now.lease,
+            };
+            let before = self.storage.lease_before.replace(now).filter(is_changed);
+            if let Some(before) = before.and_then(|before| before.lease) {
+                self.leases.on_option(self.now, before);
+            }
+        }
+        for (id, version) in stored {
+            self.answer(id, Ok(version));
+        }
+    }
+
+    /// Changes that were applied but not answered yet, with their term and version, and when they were applied.
+    fn made(&self) -> impl Iterator<Item = (u64, u64, CibVersion, Instant)> + '_ {
+        let asked = self.asked.iter();
+        asked.filter_map(|(id, asked)| match asked.progress {
+            AskedProgress::Made { term, version, at } => Some((*id, term, version, at)),
+            _ => None,
+        })
+    }
+
+    /// Returns when to answer the caller that has waited longest.
+    pub(crate) fn storing_timeout(&self) -> Option<Instant> {
+        self.made().map(|(.., at)| at + STORE_MAX).min()
+    }
+
+    /// Answers callers that have waited too long, naming the members that are late. A disk may be full.
+    pub(crate) fn answer_late_stores(&mut self) {
+        let late = self.made().filter(|(.., at)| *at + STORE_MAX <= self.now);
+        let late: Vec<_> = late
+            .map(|(id, term, version, _)| (id, self.without(term, version)))
+            .collect();
+        for (id, nodes) in late {
+            self.answer(id, Err(ChangeError::NotStored { nodes }));
+        }
+    }
+
+    /// A warning if members can't store the configuration.
+    pub(crate) fn storing_warning(&self) -> Option<String> {
+        let base = &self.shared.base;
+        let late = self.is_quorate() && self.now >= self.storage.since + STORE_LATE;
+        let nodes = late.then(|| self.without(base.term(), base.version()))?;
+        let names = nodes.iter().filter_map(|node| self.shared.nodes.get(node));
+        let names: Vec<_> = names.map(|status| &*status.name).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "the configuration is not yet on the disk of {}, which may be full: see the log there. Until then, changes take {} s",
+                names.join(" and "),
+                STORE_MAX.as_secs()
+            )
+        })
+    }
+
+    /// Returns the members that haven't stored a configuration.
+    fn without(&self, term: u64, version: CibVersion) -> Vec<NodeId> {
+        let Some(view) = &self.view else {
+            return Vec::new();
+        };
+        let mark = (term, version.configured());
+        let members = view.id.members.iter().copied();
+        members
+            .filter(|node| !view.has_stored(*node, mark))
+            .collect()
+    }
+}
