@@ -7,7 +7,6 @@ mod distributions;
 mod earlier_life;
 mod embedded_search;
 mod embedding;
-mod explain;
 mod fuzz_corpus;
 mod harsh;
 mod links;

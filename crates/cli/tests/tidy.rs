@@ -73,7 +73,15 @@ fn packages_have_only_allowed_dependencies() {
             "cli",
             "cib totem node config driver linux placement command control daemon demo",
         ),
-        ("lab", "cib totem knet node config driver command sims"),
+        (
+            "lab",
+            "cib totem knet node config driver command sims trace explain",
+        ),
+        ("trace", "totem knet node driver command sims"),
+        (
+            "explain",
+            "totem knet node config driver command sims trace",
+        ),
         ("sims", "totem knet node config driver placement"),
         ("benches", "totem knet node placement sims"),
         ("board", "driver"),

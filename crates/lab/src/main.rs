@@ -2,20 +2,10 @@
 //!
 //! `ringwright explain` and the other commands here start it; users never type its name. Production hosts don't need it.
 
-mod answer;
 mod bench;
 mod chart;
 mod command;
-mod decode;
-mod diagnose;
-mod escape;
-mod evidence;
-mod explain;
-mod figure;
-mod html;
-mod journal;
 mod sim;
-mod story;
 
 use std::process::ExitCode;
 

@@ -15,7 +15,7 @@ fn evidence(args: &[&str]) -> Output {
 }
 
 fn capture(name: &str) -> PathBuf {
-    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/evidence");
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("../explain/tests/data/evidence");
     data.join(format!("{name}.pcap"))
 }
 
@@ -290,8 +290,8 @@ fn text_output_lists_facts_and_causes() {
         "\nFacts\n",
         "     1.833 s      41  node 1 sends nothing for 6.2 s, while other nodes do\n",
         "\nCauses\n",
-        "  A  supported  interface reconfigured under a running daemon\n     node 1 returns and repeats ARP requests for addresses that it knew  (8.072 s, no. 337)\n",
-        "  B  ruled out  a second owner of a node's address\n",
+        "  A  supported  interface reconfigured under a running corosync\n     node 1 returns and repeats ARP requests for addresses that it knew  (8.072 s, no. 337)\n",
+        "  B  ruled out  a second owner of the node's address\n",
     ] {
         assert!(text.contains(line), "no {line} in\n{text}");
     }

@@ -146,7 +146,7 @@ fn the_file_alone_gives_the_same_answer_in_the_terminal_and_on_the_page() {
 
 #[test]
 fn logs_and_outputs_are_recognised() {
-    let logs = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/logs/killed");
+    let logs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../explain/tests/data/logs/killed");
     let output = explain(&["--json", logs.to_str().expect("a path")]);
     let found: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(found["causes"][0]["cause"], "corosync died on n3.");
@@ -199,7 +199,7 @@ fn page_contains_all_causes() {
 
 #[test]
 fn evidence_changes_ranking() {
-    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/evidence");
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("../explain/tests/data/evidence");
     let capture = data.join("mute.pcap");
     let output = text(&[
         "--symptom",
@@ -273,7 +273,7 @@ fn invalid_questions_are_rejected() {
     );
 }
 
-const LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/logs");
+const LOGS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../explain/tests/data/logs");
 
 #[test]
 fn logs_are_listed_as_facts_that_rule_causes_out() {
@@ -317,7 +317,10 @@ fn cause(args: &[&str]) -> String {
 
 #[test]
 fn a_capture_is_recognised_among_the_files() {
-    let capture = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/evidence/cut.pcap");
+    let capture = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../explain/tests/data/evidence/cut.pcap"
+    );
     let expected = cause(&["--capture", capture]);
     assert!(expected.starts_with("Cause"), "{expected}");
     assert_eq!(cause(&[capture]), expected);
@@ -332,7 +335,10 @@ fn without_a_symptom_harmful_settings_come_before_guesses() {
 
 #[test]
 fn the_page_of_logs_lists_the_facts_of_all_hosts_in_order() {
-    let logs = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/logs/link-both");
+    let logs = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../explain/tests/data/logs/link-both"
+    );
     let dir = tempfile::tempdir().expect("a temporary directory");
     let path = dir.path().join("page.html");
     explain(&[

@@ -12,7 +12,7 @@ fn explain(line: &str) -> String {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let file = |word: &str| -> PathBuf {
         let (log, conf) = (
-            tests.join("data/logs").join(word),
+            tests.join("../../explain/tests/data/logs").join(word),
             tests.join("../../config/tests/data").join(word),
         );
         if conf.is_file() { conf } else { log }

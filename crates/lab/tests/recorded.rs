@@ -7,7 +7,7 @@ use std::process::Command;
 /// Explains each entry of a folder of test data.
 fn explain_all(folder: &str, options: &[&str]) {
     let data = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("tests/data")
+        .join("../explain/tests/data")
         .join(folder);
     let entries = fs::read_dir(&data).unwrap();
     let mut names: Vec<_> = entries.map(|it| it.unwrap().file_name()).collect();

@@ -7,13 +7,13 @@ use ringwright_command::{Failure, Outcome, counted};
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::Site;
 use ringwright_sims::stability::{StabilityResult, StabilityTrial};
+use ringwright_trace::html;
 use serde::Serialize;
 
 use super::sample::Sample;
 use super::table::{self, Table};
 use super::{Sweep, parallel};
 use crate::chart::{self, Chart, Measure, Panel, Point, Spacing};
-use crate::html;
 
 /// Settings for `ringwright bench changes`.
 #[derive(Debug)]

@@ -3,11 +3,11 @@
 use std::fmt::Write;
 
 use ringwright_command::wrapped;
+use ringwright_trace::escape;
+use ringwright_trace::figure::palette;
 
 use super::axis::Axis;
 use super::{Chart, Measure, Panel, Point};
-use crate::escape;
-use crate::figure::palette;
 
 const STYLE: &str = include_str!("chart.css");
 

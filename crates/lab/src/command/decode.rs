@@ -6,9 +6,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 use ringwright_totem::{NodeId, RingId};
+use ringwright_trace::decode::{self, Capture, Decoder, Item, Record, Summary, Type};
 
 use super::Outcome;
-use crate::decode::{self, Capture, Decoder, Item, Record, Summary, Type};
 
 /// Decode a captured ring: print every Totem datagram of a capture, and a summary
 ///

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use ringwright_explain::{ExplainArgs, Implementations};
 
 use super::Outcome;
-use crate::explain::{self, ExplainArgs, Implementations};
 
 /// Explain why a cluster splits or stops, from its logs, the output of its tools, or its corosync.conf
 ///
@@ -77,7 +77,7 @@ pub(crate) struct Explain {
 
 impl Explain {
     pub(crate) fn run(self) -> Outcome {
-        explain::run(ExplainArgs {
+        ringwright_explain::run(ExplainArgs {
             files: self.files,
             symptom: self.symptom,
             steady: self.steady,

@@ -8,13 +8,13 @@ use std::process::ExitCode;
 use clap::Args;
 use ringwright::journal;
 use ringwright_command::Failure;
-
-use super::Outcome;
-use crate::figure;
-use crate::html::{self, Page};
-use crate::journal::{
+use ringwright_trace::figure;
+use ringwright_trace::html::{self, Page};
+use ringwright_trace::journal::{
     Detail, Lines, json, local, outcome, outcome_json, sentence, story, timeline,
 };
+
+use super::Outcome;
 
 /// Replay a node's journal and show what happened
 ///

@@ -11,12 +11,12 @@ use ringwright_sims::scenario::{Case, Engine, Options, REPORT, Run, Scenario};
 use ringwright_sims::schedule::Plan;
 use ringwright_sims::script::{Script, Verb, text};
 use ringwright_sims::{Implementation, Settings, Setup, Step, Timeline, Turmoil, World, run};
+use ringwright_trace::story;
 
 use super::UNUSABLE;
 use super::name::{self, Named};
 use super::roles::Roles;
 use super::subject::{SCRIPT, Subject};
-use crate::story;
 
 /// Default virtual time after the last verb of a script.
 const AFTERMATH: Duration = Duration::from_secs(30);

@@ -8,12 +8,11 @@ use std::process::ExitCode;
 use anstyle::{AnsiColor, Style};
 use ringwright_command::{Failure, Outcome};
 use ringwright_sims::scenario::Run;
+use ringwright_trace::html::{self, Page};
+use ringwright_trace::{figure, story};
 
 use super::subject::Subject;
 use super::{UNEXPECTED, text};
-use crate::figure;
-use crate::html::{self, Page};
-use crate::story;
 
 const BOLD: Style = Style::new().bold();
 const GOOD: Style = AnsiColor::Green.on_default();

@@ -12,11 +12,11 @@ use ringwright_sims::scenario::master1::{MASTER1, REPORTED};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Setup};
+use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 
 use super::UNUSABLE;
 use super::name::{self, Named};
-use crate::story;
 
 /// Name of a subject defined by a script.
 pub(super) const SCRIPT: &str = "script";

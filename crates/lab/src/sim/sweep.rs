@@ -14,14 +14,13 @@ use ringwright_command::{Failure, Outcome};
 use ringwright_sims::Timeline;
 use ringwright_sims::sweep::{Summary, Tally};
 use ringwright_sims::timeline::{Micros, Outcome as ClusterOutcome};
+use ringwright_trace::{html, story};
 use tokio::sync::oneshot;
 
 use super::INTERRUPTED;
 use super::shard::Shard;
 use super::subject::Subject;
 use super::tally::{FORMAT, OutputOptions, Part};
-use crate::html;
-use crate::story;
 
 /// Number of seeds that a thread takes at once.
 const CHUNK: u64 = 16;

@@ -9,13 +9,13 @@ use anstyle::{AnsiColor, Style};
 use ringwright_command::{Failure, Outcome, counted};
 use ringwright_sims::sweep::{Summary, Tally};
 use ringwright_sims::timeline::Outcome as ClusterOutcome;
+use ringwright_trace::html::{self, Page, Share};
+use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 
 use super::shard::Part as Shard;
 use super::subject::Subject;
 use super::{UNEXPECTED, UNUSABLE};
-use crate::html::{self, Page, Share};
-use crate::story;
 
 const BOLD: Style = Style::new().bold();
 const BAD: Style = AnsiColor::BrightRed.on_default().bold();

@@ -5,8 +5,7 @@ use std::io::{self, Write};
 use anstyle::{AnsiColor, Style};
 use ringwright_sims::Timeline;
 use ringwright_sims::timeline::View;
-
-use crate::story::{self, Kind, StoryEvent};
+use ringwright_trace::story::{self, Kind, StoryEvent};
 
 const BOLD: Style = Style::new().bold();
 const DIM: Style = Style::new().dimmed();

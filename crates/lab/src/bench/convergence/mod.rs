@@ -10,14 +10,12 @@ use std::process::ExitCode;
 use ringwright_command::{Failure, Outcome};
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Fault, Measurement, Site, Trial};
+use ringwright_trace::html;
 use serde::Serialize;
 
-use super::Sweep;
-use super::parallel;
-use super::processor;
 use super::sample::{self, Sample};
+use super::{Sweep, parallel, processor};
 use crate::chart;
-use crate::html;
 
 /// Settings for `ringwright bench convergence`; every combination is measured.
 #[derive(Debug)]

@@ -13,11 +13,11 @@ use ringwright_command::{Failure, Outcome};
 use ringwright_knet::Key;
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::Fault;
+use ringwright_trace::html;
 use serde::Serialize;
 
 use super::hosts::{self, Hosts, Program, Timers, Transport};
 use crate::chart;
-use crate::html;
 use round::Round;
 use wire::Wire;
 

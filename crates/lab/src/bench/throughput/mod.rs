@@ -13,12 +13,12 @@ use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::unistd::geteuid;
 use ringwright_command::{Failure, Outcome};
+use ringwright_trace::html;
 use serde::Serialize;
 use tempfile::TempDir;
 
 use super::hosts::{self, Hosts, Program, Timers, Transport};
 use crate::chart;
-use crate::html;
 
 /// The programs in a ring, and the process that loads its first node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]

@@ -1,0 +1,240 @@
+//! The quorum device: its vote for one side of a split, and why its vote may be missing.
+
+use std::collections::BTreeSet;
+
+use super::links::ping;
+use super::process::is_last_running;
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::{Case, Outage, TOGETHER, losses};
+use crate::logs::event::LogEvent;
+use crate::logs::host::Host;
+use crate::logs::input::{Entry, Place};
+
+/// The daemon repeats its error within this many seconds while the server is unreachable.
+const RETRY_MAX: f64 = 120.0;
+
+const LOST: &str = "The quorum device is lost: the next lost node takes the quorum.";
+const LOST_FIRST: &str = "No quorum: the quorum device was lost before the node was.";
+
+/// Returns whether the device votes for a host, according to quorumtool.
+fn shown_vote(host: &Host) -> Option<(bool, Place)> {
+    let (place, quorum) = host.last_quorum()?;
+    let (votes, _) = quorum.device.filter(|(_, most)| *most > 0)?;
+    Some((votes > 0, *place))
+}
+
+/// Returns whether the device voted for a host that had lost at least half of its ring, according to its log.
+fn logged_vote(host: &Host) -> Option<(bool, Place)> {
+    let loss = losses(host).pop()?;
+    let asked = host.log.iter().rposition(|entry| {
+        entry.event == LogEvent::WaitsForDevice && entry.place <= loss.entry.place
+    })?;
+    let (before, after) = host.log.split_at(asked);
+    let is_quorum = |entry: &&Entry| matches!(entry.event, LogEvent::Quorate(_));
+    let last = after.iter().rfind(is_quorum);
+    if let Some(last) = last.filter(|last| last.event == LogEvent::Quorate(false)) {
+        return Some((false, last.place));
+    }
+    let last = last.or_else(|| before.iter().rfind(is_quorum));
+    let is_quorate = last.is_none_or(|last| last.event == LogEvent::Quorate(true));
+    let ready = after.iter().find(|entry| entry.event == LogEvent::Ready)?;
+    (is_quorate && loss.members.len() <= loss.left.len()).then_some((true, ready.place))
+}
+
+fn vote(host: &Host) -> Option<(bool, Place)> {
+    shown_vote(host).or_else(|| logged_vote(host))
+}
+
+/// Returns the first host that has the device's vote, or that lacks it.
+fn with_vote(case: &Case, has_vote: bool) -> Option<(&Host, Place)> {
+    case.hosts.iter().find_map(|host| {
+        let (_, place) = vote(host).filter(|(vote, _)| *vote == has_vote)?;
+        Some((host, place))
+    })
+}
+
+/// Returns the last error of a host's device daemon, unless the host has the vote by now.
+fn last_error(host: &Host) -> Option<&Entry> {
+    let is_error = |event: &LogEvent| {
+        matches!(
+            event,
+            LogEvent::DeviceUnreachable | LogEvent::DeviceFails(_)
+        )
+    };
+    let last = host.entries(is_error).next_back()?;
+    let is_over = match shown_vote(host) {
+        Some((has_vote, _)) => has_vote,
+        None => logged_vote(host).is_some_and(|(has_vote, place)| {
+            let voted = host.log.iter().find(|entry| entry.place == place);
+            has_vote && voted.is_some_and(|voted| voted.at > last.at)
+        }),
+    };
+    (!is_over).then_some(last)
+}
+
+/// Returns the outage, unless the nodes were stopped.
+fn split(case: &Case) -> Option<&Outage> {
+    case.outage.as_ref().filter(|outage| !outage.orderly)
+}
+
+/// Two halves lost each other, and the device did its work.
+pub(crate) fn voted(case: &Case) -> Option<Answer> {
+    let outage = split(case).filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
+    let (winner, place) = with_vote(case, true)?;
+    let rest: BTreeSet<u32> = &(&case.nodes - &outage.outside) - &outage.absent;
+    let (won, lost) = if outage.outside.contains(&winner.id?) {
+        (&outage.outside, &rest)
+    } else {
+        (&rest, &outage.outside)
+    };
+    let (one, other) = (case.list(won.clone()), case.list(lost.clone()));
+    let mut losers = lost.iter().filter_map(|node| case.host(*node));
+    let loser = losers.find(|host| vote(host).is_some_and(|(has_vote, _)| !has_vote));
+    let error = loser.and_then(last_error);
+    let is_cut_off = error.is_some_and(|error| error.event == LogEvent::DeviceUnreachable);
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: match (loser, won.len()) {
+            (Some(_), 1) => {
+                format!("{one} and {other} lost each other; the quorum device voted for {one}.")
+            }
+            (Some(_), _) => format!("{one} lost {other}; the quorum device voted for the first."),
+            (None, _) => format!("{one} lost {other} (off or cut off), and has the device's vote."),
+        },
+        check: format!("{}  # on {}", ping(case, *lost.first()?), case.host_name(winner)),
+        remedy: match loser {
+            Some(_) if is_cut_off => {
+                format!("Repair the network of {other}: the device's server is lost there, too.")
+            }
+            Some(_) => "Repair cable, switch or firewall (5405/udp) between the nodes.".to_owned(),
+            None => format!("Repair the network to {other}, or start corosync there."),
+        },
+        why: format!("The device works: {one} kept quorum ({}).", case.cite(place)),
+        more: "The device votes for one side only, so the other one shows `NV` and stops its services. Don't force quorum there."
+            .to_owned(),
+    })
+}
+
+/// corosync-qdevice logs why it can't work.
+pub(crate) fn fails(case: &Case) -> Option<Answer> {
+    let (host, entry, error) = case.hosts.iter().find_map(|host| {
+        let entry = last_error(host)?;
+        match entry.event {
+            LogEvent::DeviceFails(error) => Some((host, entry, error)),
+            _ => None,
+        }
+    })?;
+    let name = case.host_name(host);
+    Some(Answer {
+        // The daemon doesn't log that it works again.
+        confidence: if shown_vote(host).is_some() {
+            Confidence::Certain
+        } else {
+            Confidence::Likely
+        },
+        cause: format!("The quorum device fails on {name}: {}.", error.cause),
+        check: error.check.replace("{}", &name),
+        remedy: error.remedy.replace("{}", &name),
+        why: format!("corosync-qdevice says so ({}).", case.cite(entry.place)),
+        more: "Without the device's vote, the quorum is lost with one node less.".to_owned(),
+    })
+}
+
+/// The quorum device gives no vote.
+pub(crate) fn no_vote(case: &Case) -> Option<Answer> {
+    // The losing side of a split has no vote, by design.
+    let is_outvoted = split(case).is_some() && with_vote(case, true).is_some();
+    if is_outvoted || fails(case).is_some() {
+        return None;
+    }
+    let mut errors = case.hosts.iter();
+    match errors.find_map(|host| Some((host, last_error(host)?))) {
+        Some((host, entry)) => Some(unreachable(case, host, entry)),
+        None => unexplained(case),
+    }
+}
+
+/// The device's daemon doesn't reach its server.
+fn unreachable(case: &Case, host: &Host, entry: &Entry) -> Answer {
+    let name = case.host_name(host);
+    let why = format!(
+        "{name} doesn't reach the device's server ({}).",
+        case.cite(entry.place)
+    );
+    let is_within = |seconds: f64| {
+        let errors = host.entries(|event| *event == LogEvent::DeviceUnreachable);
+        let lost = split(case).and_then(|outage| outage.at);
+        let before = errors.filter_map(|error| Some(lost?.since(error.at?)));
+        before
+            .filter(|before| (-RETRY_MAX..=seconds).contains(before))
+            .count()
+    };
+    if is_within(TOGETHER) > 0 && is_within(TOGETHER) == is_within(RETRY_MAX) {
+        return Answer {
+            confidence: Confidence::Likely,
+            cause: format!("{name} was cut off: it lost the other side and the quorum device."),
+            check: format!("ip -br link; ip -br addr  # on {name}"),
+            remedy: "Repair its cable, switch port or interface. Don't force quorum.".to_owned(),
+            why,
+            more: "The device has probably voted for the other side.".to_owned(),
+        };
+    }
+    let is_stopped = match host.last_quorum() {
+        Some((_, quorum)) => !quorum.quorate,
+        None => vote(host).is_some_and(|(has_vote, _)| !has_vote),
+    };
+    Answer {
+        confidence: if vote(host).is_some_and(|(has_vote, _)| !has_vote) {
+            Confidence::Certain
+        } else {
+            Confidence::Likely
+        },
+        cause: if is_stopped { LOST_FIRST } else { LOST }.to_owned(),
+        check: "corosync-qdevice-tool -sv  # on each node".to_owned(),
+        remedy: match with_vote(case, true) {
+            Some(_) => format!("Open the path from {name} to the server's port 5403/tcp."),
+            None => "Start corosync-qnetd on its server, and open port 5403/tcp there.".to_owned(),
+        },
+        why,
+        more:
+            "Quorum returns at once. Watch the device: corosync's own log doesn't mention its loss."
+                .to_owned(),
+    }
+}
+
+/// The vote is missing, and the files lack the log of the device's daemon.
+fn unexplained(case: &Case) -> Option<Answer> {
+    let (host, place) = with_vote(case, false)?;
+    let name = case.host_name(host);
+    let quorum = host.last_quorum().map(|(_, quorum)| quorum);
+    let look = "Read that log; if it has no error, check corosync-qnetd and 5403/tcp.";
+    let (what, remedy) = if quorum.is_some_and(|quorum| quorum.is_device_dead) {
+        (
+            format!("The quorum device is lost: corosync-qdevice has stopped on {name}."),
+            "Fix what that log names, then start corosync-qdevice.",
+        )
+    } else if with_vote(case, true).is_some() {
+        (
+            format!("The quorum device works, but gives {name} no vote."),
+            "Fix what that log names; compare the `device` sections of the nodes.",
+        )
+    } else if quorum.is_some_and(|quorum| quorum.quorate) {
+        (LOST.to_owned(), look)
+    } else if case.outage.as_ref().is_some_and(|outage| outage.orderly) {
+        (LOST_FIRST.to_owned(), look)
+    } else {
+        (
+            "No quorum: the quorum device was lost, or voted for the other side.".to_owned(),
+            "Repair the network between the nodes; if none has quorum, the device too.",
+        )
+    };
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: what,
+        check: format!("journalctl -u corosync-qdevice -n 20  # on {name}"),
+        remedy: remedy.to_owned(),
+        why: format!("The device's vote is missing ({}).", case.cite(place)),
+        more: "`corosync-qdevice-tool -sv` shows whether a node reaches the server. Don't force quorum: the other side may have it."
+            .to_owned(),
+    })
+}

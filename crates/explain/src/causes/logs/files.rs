@@ -1,0 +1,456 @@
+//! Configuration files and keys that differ between the nodes.
+
+use std::collections::BTreeSet;
+
+use ringwright_config::Config;
+
+use super::split::{both_quorate, quorate_side};
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::Case;
+use crate::logs::event::LogEvent;
+use crate::logs::host::Host;
+use crate::logs::input::Place;
+
+const CONF: &str = "/etc/corosync/corosync.conf";
+
+/// A node exited because another has a newer `config_version`.
+pub(crate) fn outdated(case: &Case) -> Option<Answer> {
+    let found = case.hosts.iter().find_map(|host| {
+        let mut last = None;
+        for entry in &host.log {
+            match &entry.event {
+                LogEvent::OldFile { newest, own } => last = Some((*newest, *own, entry.place)),
+                // It was restarted and stayed in the ring.
+                LogEvent::Quorate(true) => last = None,
+                _ => {}
+            }
+        }
+        last.map(|last| (host, last))
+    });
+    let Some((host, (newest, own, place))) = found else {
+        return outdated_as_others_see_it(case);
+    };
+    let name = case.host_name(host);
+    let ran_before = host.has_event(|event| matches!(event, LogEvent::Stopped));
+    let (remedy, more) = if ran_before {
+        let more = "Other nodes may have the old file, too, and exit in the same way at their next restart: corosync compares the \
+                    versions only when nodes meet.";
+        (
+            "Copy the newest file to all nodes before you restart anything.".to_owned(),
+            more,
+        )
+    } else {
+        (
+            format!("Copy the file from a running node to {name}, start corosync there."),
+            "",
+        )
+    };
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!("{name} has an outdated corosync.conf, so corosync exited there."),
+        check: format!("grep config_version {CONF}  # on all nodes"),
+        remedy,
+        why: format!(
+            "It has config_version {own}, others {newest} ({}).",
+            case.cite(place)
+        ),
+        more: more.to_owned(),
+    })
+}
+
+/// A node that joins and leaves at once has exited by itself.
+fn outdated_as_others_see_it(case: &Case) -> Option<Answer> {
+    let outage = case.outage.as_ref().filter(|outage| outage.orderly)?;
+    let node = *outage
+        .outside
+        .first()
+        .filter(|_| outage.outside.len() == 1)?;
+    if case.host(node).is_some_and(|host| !host.log.is_empty()) {
+        return None;
+    }
+    let joined = case.hosts.iter().flat_map(|host| &host.log).find(|entry| {
+        let joins = matches!(&entry.event, LogEvent::Ring { joined, .. } if joined.contains(&node));
+        joins
+            && outage
+                .at
+                .zip(entry.at)
+                .is_some_and(|(left, joined)| (0.0..1.0).contains(&left.since(joined)))
+    })?;
+    let name = case.name(node);
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!("{name} has an outdated corosync.conf, so corosync exited there."),
+        check: format!("journalctl -u corosync | grep 'config version'  # on {name}"),
+        remedy: format!("Copy the file from a running node to {name}, start corosync there."),
+        why: format!(
+            "It joined and left in order within a second ({}).",
+            case.cite(joined.place)
+        ),
+        more: "A daemon that meets a newer `config_version` exits by itself, with status 0."
+            .to_owned(),
+    })
+}
+
+/// The last `Expected votes` of two hosts that differ: the host with fewer, and the one with more.
+fn different_votes(case: &Case) -> Option<(&Host, &Host, Place)> {
+    let shown = case
+        .hosts
+        .iter()
+        .filter_map(|host| Some((host, host.last_quorum()?)));
+    let shown: Vec<_> = shown
+        .filter(|(_, (_, quorum))| quorum.expected > 0)
+        .collect();
+    let (few, _) = shown
+        .iter()
+        .min_by_key(|(_, (_, quorum))| quorum.expected)?;
+    let (many, (place, _)) = shown
+        .iter()
+        .max_by_key(|(_, (_, quorum))| quorum.expected)?;
+    let expected = |host: &Host| host.last_quorum().map(|(_, quorum)| quorum.expected);
+    (expected(few) != expected(many)).then_some((*few, *many, *place))
+}
+
+/// Returns true if a host's tools show another one as a member.
+fn is_member(host: &Host, other: &Host) -> bool {
+    let quorum = host.last_quorum().map(|(_, quorum)| quorum);
+    quorum
+        .zip(other.id)
+        .is_some_and(|(quorum, id)| quorum.members.contains_key(&id))
+}
+
+/// Returns true if the files lead to different votes.
+fn differ(files: &[Config]) -> bool {
+    files
+        .iter()
+        .any(|file| file.nodes != files[0].nodes || file.quorum != files[0].quorum)
+}
+
+/// Members expect different numbers of votes.
+pub(crate) fn other_votes(case: &Case) -> Option<Answer> {
+    let (few, many, place) = different_votes(case)?;
+    // Without a nodelist, each file sets the number itself.
+    if !case.lacks_nodelist() && !is_member(few, many) {
+        return None;
+    }
+    let expected = |host: &Host| host.last_quorum().map_or(0, |(_, quorum)| quorum.expected);
+    let (one, other) = (case.host_name(few), case.host_name(many));
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!(
+            "{one} expects {} votes, and {other} {}.",
+            expected(few),
+            expected(many)
+        ),
+        check: format!("grep -A9 'quorum {{' {CONF}  # on all nodes"),
+        remedy: if case.files.len() > 1 && !differ(&case.files) {
+            "`corosync-cfgtool -R` on one node: the files agree.".to_owned()
+        } else {
+            "Copy one corosync.conf to all nodes, then `corosync-cfgtool -R`.".to_owned()
+        },
+        why: format!("Their `Expected votes` differ ({}).", case.cite(place)),
+        more: "After a split, each side counts by its own file: one with enough votes may stop, and one without them may go on."
+            .to_owned(),
+    })
+}
+
+/// The last reload before the trouble.
+fn reload(case: &Case) -> Option<Place> {
+    let entries = case
+        .hosts
+        .iter()
+        .flat_map(|host| host.entries(|event| matches!(event, LogEvent::Reload(_))));
+    let mut recent = entries.filter(|entry| case.is_recent(entry.at, 30.0));
+    recent.next_back().map(|entry| entry.place)
+}
+
+/// Returns the ids of the nodes that a file lists.
+fn listed(file: &Config) -> BTreeSet<u32> {
+    file.nodes
+        .iter()
+        .filter_map(|node| Some(node.id?.0))
+        .collect()
+}
+
+/// Nodes that only some files list.
+struct Difference {
+    nodes: BTreeSet<u32>,
+    /// The newest file lacks or has all of them; `None` if the versions don't tell which file is newest.
+    is_removal: Option<bool>,
+}
+
+/// Compares the nodelists of all files.
+fn difference(files: &[Config]) -> Option<Difference> {
+    let lists: Vec<(u64, BTreeSet<u32>)> = files
+        .iter()
+        .filter(|file| !file.nodes.is_empty())
+        .map(|file| (file.totem.config_version, listed(file)))
+        .collect();
+    let all: BTreeSet<u32> = lists.iter().flat_map(|(_, list)| list).copied().collect();
+    let is_everywhere = |node: &u32| lists.iter().all(|(_, list)| list.contains(node));
+    let nodes: BTreeSet<u32> = all
+        .into_iter()
+        .filter(|node| !is_everywhere(node))
+        .collect();
+    let (newest, _) = lists.iter().max_by_key(|(version, _)| *version)?;
+    let newest: BTreeSet<&BTreeSet<u32>> = lists
+        .iter()
+        .filter(|(version, _)| version == newest)
+        .map(|(_, list)| list)
+        .collect();
+    let one = newest.first().filter(|_| newest.len() == 1);
+    let is_removal = one.and_then(|list| match nodes.intersection(list).count() {
+        0 => Some(true),
+        count if count == nodes.len() => Some(false),
+        _ => None,
+    });
+    (!nodes.is_empty()).then_some(Difference { nodes, is_removal })
+}
+
+/// Returns true if the nodelists of these files differ, and [`removed`] or [`unlisted`] explains how.
+pub(crate) fn explains(files: &[Config]) -> bool {
+    let has_ids = |file: &Config| file.nodes.iter().all(|node| node.id.is_some());
+    files.iter().all(has_ids) && difference(files).is_some()
+}
+
+/// The newest file lacks a node that older ones list.
+fn removed_from_file(case: &Case, nodes: &BTreeSet<u32>) -> Answer {
+    let name = case.list(nodes.iter().copied());
+    let runs = nodes
+        .iter()
+        .filter_map(|node| case.host(*node))
+        .any(|host| {
+            let ends = |event: &LogEvent| {
+                matches!(
+                    event,
+                    LogEvent::Ended(_) | LogEvent::Stopped | LogEvent::Starts
+                )
+            };
+            let last = host.entries(ends).next_back();
+            host.no_daemon.is_none()
+                && !has_quorum_with_others(host)
+                && (host.last_quorum().is_some()
+                    || last.is_some_and(|entry| entry.event == LogEvent::Starts))
+        });
+    let (what, remedy) = if runs {
+        (
+            format!("{name} was removed from the others' nodelist, and still runs."),
+            format!("Stop and disable corosync on {name}, or put it back into all files."),
+        )
+    } else {
+        (
+            format!("{name} was removed from the newest corosync.conf, but not from all."),
+            format!("Copy that file to the others, `corosync-cfgtool -R`, then stop {name}."),
+        )
+    };
+    Answer {
+        confidence: Confidence::Certain,
+        cause: what,
+        check: format!("grep -E 'version|nodeid' {CONF}  # on all nodes"),
+        remedy,
+        why: "The file with the highest `config_version` lacks it.".to_owned(),
+        more: "The nodes that remain are healthy: don't restart them.".to_owned(),
+    }
+}
+
+/// Only some files list a node, and it wasn't removed, as far as their versions tell.
+fn missing_in_file(case: &Case, difference: &Difference) -> Answer {
+    let name = case.list(difference.nodes.iter().copied());
+    let (remedy, why) = if difference.is_removal == Some(false) {
+        (
+            "Copy the newest file to all nodes, then `corosync-cfgtool -R`.",
+            "The file with the highest `config_version` lists it.",
+        )
+    } else {
+        (
+            "Choose the right file, copy it to all, then `corosync-cfgtool -R`.",
+            "The files show it; their `config_version` doesn't tell which is newer.",
+        )
+    };
+    Answer {
+        confidence: Confidence::Certain,
+        cause: format!("Only some corosync.conf files list {name}."),
+        check: format!("grep -E 'version|nodeid' {CONF}  # on all nodes"),
+        remedy: remedy.to_owned(),
+        why: why.to_owned(),
+        more: "A node drops the packets of nodes that it doesn't list. A running daemon keeps the list that it has read.".to_owned(),
+    }
+}
+
+/// A node was removed from the other nodes' nodelist, and still runs.
+pub(crate) fn removed(case: &Case) -> Option<Answer> {
+    if let Some(difference) = difference(&case.files) {
+        return (difference.is_removal == Some(true))
+            .then(|| removed_from_file(case, &difference.nodes));
+    }
+    let outage = case
+        .outage
+        .as_ref()
+        .filter(|outage| !outage.orderly && !case.lacks_nodelist())?;
+    let reload = case.cite(reload(case)?);
+    let votes = different_votes(case);
+    let name = case.list(outage.outside.iter().copied());
+    let refused = case
+        .hosts
+        .iter()
+        .any(|host| host.has_event(|event| matches!(event, LogEvent::ReloadRefused(_))));
+    if votes.is_none() && refused {
+        return None;
+    }
+    let more = match votes {
+        Some((few, many, place)) => format!(
+            "{} expects fewer votes than {} ({}).",
+            case.host_name(few),
+            case.host_name(many),
+            case.cite(place)
+        ),
+        None => String::new(),
+    };
+    Some(Answer {
+        confidence: if votes.is_some() {
+            Confidence::Certain
+        } else {
+            Confidence::Likely
+        },
+        cause: format!("{name} was removed from the others' nodelist, and still runs."),
+        check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
+        remedy: format!("Stop and disable corosync on {name}, or put it back into all files."),
+        why: format!("The files were reloaded just before it was lost ({reload})."),
+        more,
+    })
+}
+
+/// Returns true if a node has quorum together with other nodes, which therefore list it.
+fn has_quorum_with_others(host: &Host) -> bool {
+    quorate_side(host).is_some_and(|side| side.members.len() > 1)
+}
+
+/// One node lacks another in its nodelist, which others list.
+fn incomplete_nodelist(name: &str, listed: &str, why: String) -> Answer {
+    Answer {
+        confidence: Confidence::Likely,
+        cause: format!("{name} lacks a node in its nodelist that other nodes list."),
+        check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
+        remedy: format!(
+            "Copy corosync.conf of {listed} to {name}, then `corosync-cfgtool -R` there."
+        ),
+        why,
+        more: format!(
+            "{listed} has quorum together with others, so don't stop it. A node drops the packets of nodes that it doesn't list."
+        ),
+    }
+}
+
+/// A node isn't in the nodelist of other nodes, which silently drop its packets.
+pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
+    if let Some(difference) = difference(&case.files) {
+        return (difference.is_removal != Some(true)).then(|| missing_in_file(case, &difference));
+    }
+    // Equal files exclude it, unless they were changed meanwhile.
+    if reload(case).is_some()
+        || case.lacks_nodelist()
+        || case.files.len() > 1
+        || both_quorate(case).is_some()
+    {
+        return None;
+    }
+    let answer = |name: &str, confidence, why| {
+        Answer {
+        confidence,
+        cause: format!("The other nodes do not have {name} in their nodelist."),
+        check: "corosync-cmapctl nodelist.  # on all nodes".to_owned(),
+        remedy: "If it was removed: stop its corosync. If it is new: copy its file to all.".to_owned(),
+        why,
+        more: "They silently drop its packets, and are healthy themselves. Then `corosync-cfgtool -R` on one node; no restart.".to_owned(),
+    }
+    };
+    if let Some((few, many, place)) = different_votes(case) {
+        let is_whole = few
+            .last_quorum()
+            .is_some_and(|(_, quorum)| quorum.all().is_some());
+        // `cfgtool -s` names all listed nodes.
+        let is_listed = many.id.is_some_and(|id| {
+            let mut links = few.links.iter().flat_map(|(_, links)| links.works.keys());
+            links.any(|(node, _)| *node == id)
+        });
+        if !is_whole || is_member(few, many) || is_listed {
+            return None;
+        }
+        let (name, other) = (case.host_name(many), case.host_name(few));
+        let why = format!(
+            "{other} expects fewer votes than {name} ({}).",
+            case.cite(place)
+        );
+        if has_quorum_with_others(many) {
+            return Some(incomplete_nodelist(&other, &name, why));
+        }
+        return Some(answer(&name, Confidence::Likely, why));
+    }
+    // At its start, knet names every listed node.
+    let named = |host: &Host| -> BTreeSet<u32> {
+        let all = host.log.iter().filter_map(|entry| match entry.event {
+            LogEvent::NoLinks(node) => Some(node),
+            _ => None,
+        });
+        all.chain(host.id).collect()
+    };
+    let starts = |host: &&Host| host.has_event(|event| *event == LogEvent::Starts);
+    let started: Vec<&Host> = case
+        .hosts
+        .iter()
+        .filter(starts)
+        .filter(|host| named(host).len() > 1)
+        .collect();
+    let (host, other) = started.iter().find_map(|host| {
+        let is_missing = |other: &&&Host| host.id.is_some_and(|id| !named(other).contains(&id));
+        let other = started.iter().find(is_missing)?;
+        (named(host).len() > 2).then_some((host, other))
+    })?;
+    let name = case.host_name(host);
+    let why = "At its start corosync names every node that it lists.".to_owned();
+    if has_quorum_with_others(host) {
+        return Some(incomplete_nodelist(&case.host_name(other), &name, why));
+    }
+    Some(answer(&name, Confidence::Likely, why))
+}
+
+/// A node refused a reload and keeps its old settings.
+pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
+    let (host, entry, text) = case.hosts.iter().find_map(|host| {
+        let mut last = None;
+        for entry in &host.log {
+            match &entry.event {
+                LogEvent::ReloadRefused(text) => last = Some((host, entry, text)),
+                // A later one may have succeeded.
+                LogEvent::Starts | LogEvent::Reload(_) => last = None,
+                _ => {}
+            }
+        }
+        last
+    })?;
+    let name = case.host_name(host);
+    // Such a file has no error by itself.
+    let (check, more) = if text.starts_with("Cannot configure new interface") {
+        (
+            format!("corosync-cmapctl nodelist.  # on {name}: compare it with its file"),
+            "An address, port or `nodeid` that is in use can't be changed. To change a link, remove it, reload, and add it again; another \
+             one must work meanwhile.",
+        )
+    } else {
+        (
+            format!("corosync -t  # on {name}"),
+            "The node that requested the reload gets no error: `corosync-cfgtool -R` prints `Done`.",
+        )
+    };
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!("{name} refused the last reload, and keeps its old settings."),
+        check,
+        remedy: "Fix its corosync.conf, then `corosync-cfgtool -R` again.".to_owned(),
+        why: format!(
+            "{} ({}).",
+            text.trim_start_matches("parser error: "),
+            case.cite(entry.place)
+        ),
+        more: more.to_owned(),
+    })
+}

@@ -1,0 +1,143 @@
+//! Links that go down and soon up again.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::links::{AT_ONCE, are_at_once, gone_for_seconds};
+use super::loss::random_loss;
+use super::path::{no_link_between, no_path};
+use super::process::paused;
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::Case;
+use crate::logs::event::LogEvent;
+use crate::logs::host::Host;
+use crate::logs::input::{Entry, Place};
+
+/// A link that goes down and up this often within [`UNSTABLE_MAX`] seconds is unstable.
+const UNSTABLE_MIN: usize = 2;
+const UNSTABLE_MAX: f64 = 600.0;
+
+/// A link went down and came up again.
+struct Flap<'a> {
+    node: u32,
+    link: u8,
+    down: &'a Entry,
+    /// The token was lost meanwhile.
+    is_token_lost: bool,
+}
+
+/// Returns all links of a host that came back.
+fn flaps(host: &Host) -> Vec<Flap<'_>> {
+    let mut down: BTreeMap<(u32, u8), (&Entry, bool)> = BTreeMap::new();
+    let mut flaps = Vec::new();
+    for entry in &host.log {
+        match entry.event {
+            LogEvent::Link {
+                node,
+                link,
+                up: false,
+            } => {
+                down.insert((node, link), (entry, false));
+            }
+            LogEvent::Link {
+                node,
+                link,
+                up: true,
+            } => {
+                let back = down.remove(&(node, link));
+                flaps.extend(back.map(|(down, is_token_lost)| Flap {
+                    node,
+                    link,
+                    down,
+                    is_token_lost,
+                }));
+            }
+            LogEvent::TokenLost => down.values_mut().for_each(|(_, is_lost)| *is_lost = true),
+            // A node that has left may have been restarted.
+            LogEvent::Ring { .. } | LogEvent::Starts | LogEvent::Stopped => down.clear(),
+            _ => {}
+        }
+    }
+    flaps
+}
+
+/// The token was lost with the links to a node, and all came back before a ring without it was formed.
+pub(crate) fn short_absence(case: &Case) -> Option<Answer> {
+    if case.outage.is_some()
+        || random_loss(case)
+            .or_else(|| no_path(case))
+            .or_else(|| no_link_between(case))
+            .or_else(|| paused(case))
+            .is_some()
+    {
+        return None;
+    }
+    case.hosts.iter().find_map(|host| {
+        let flaps = flaps(host);
+        let lost: Vec<&Flap<'_>> = flaps.iter().filter(|flap| flap.is_token_lost).collect();
+        let nodes: BTreeSet<u32> = lost.iter().map(|flap| flap.node).collect();
+        let place = lost.first()?.down.place;
+        let name = match nodes.first() {
+            Some(node) if nodes.len() == 1 => case.name(*node),
+            _ => case.host_name(host),
+        };
+        Some(gone_for_seconds(case, &name, place))
+    })
+}
+
+/// A link goes down and up again and again, and the token is never lost.
+pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
+    if case.outage.is_some() || random_loss(case).is_some() {
+        return None;
+    }
+    // A link has two ends; the faulty one belongs to most of the broken links.
+    let mut ends: BTreeMap<(u8, u32), usize> = BTreeMap::new();
+    let mut unstable: Option<(u8, Place)> = None;
+    let mut observers = BTreeSet::new();
+    for host in &case.hosts {
+        let mut times: BTreeMap<(u32, u8), Vec<&Entry>> = BTreeMap::new();
+        for flap in flaps(host).iter().filter(|flap| !flap.is_token_lost) {
+            times
+                .entry((flap.node, flap.link))
+                .or_default()
+                .push(flap.down);
+        }
+        for ((node, link), all) in times {
+            let is_often = |all: &&[&Entry]| {
+                let ends = all[0].at.zip(all[UNSTABLE_MIN - 1].at);
+                ends.is_some_and(|(first, last)| {
+                    (AT_ONCE..=UNSTABLE_MAX).contains(&last.since(first))
+                })
+            };
+            if let Some(found) = all.windows(UNSTABLE_MIN).find(is_often) {
+                unstable = unstable.or(Some((link, found[0].place)));
+                *ends.entry((link, node)).or_default() += 1;
+                *ends.entry((link, host.id.unwrap_or(0))).or_default() += 1;
+                observers.insert(host.id.unwrap_or(0));
+            }
+        }
+    }
+    let (link, place) = unstable?;
+    let ends = ends.iter().filter(|((other, _), _)| *other == link);
+    let ((_, node), _) =
+        ends.max_by_key(|((_, node), count)| (**count, !observers.contains(node)))?;
+    // A log may not show its host's id.
+    let name = if *node == 0 {
+        case.host_name(&case.hosts[0])
+    } else {
+        case.name(*node)
+    };
+    if are_at_once(case) {
+        return Some(gone_for_seconds(case, &name, place));
+    }
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!("Nothing has split, but link {link} of {name} is unstable."),
+        check: format!("ip -s link; journalctl -k | grep -i link  # on {name}"),
+        remedy: "Repair its cable, port or interface before another link fails.".to_owned(),
+        why: format!(
+            "It goes down and up again and again ({}).",
+            case.cite(place)
+        ),
+        more: "The ring keeps working, so only `info` messages mention it.".to_owned(),
+    })
+}

@@ -1,0 +1,100 @@
+//! Addresses that lead to the wrong machine, or to a firewall that answers in its place.
+
+use super::links::target;
+use super::loss::random_loss;
+use super::network::runs_alone;
+use super::path::no_path;
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::Case;
+use crate::logs::event::LogEvent;
+
+/// Another machine has the node's address.
+pub(crate) fn second_owner(case: &Case) -> Option<Answer> {
+    for host in &case.hosts {
+        for (address, (hardware, place)) in &host.neighbours {
+            let owner = case
+                .node_of(address)
+                .and_then(|node| Some((node, case.host(node)?)));
+            let Some((node, owner)) = owner.filter(|(_, owner)| !owner.hardware.is_empty()) else {
+                continue;
+            };
+            if !owner.hardware.contains(hardware) {
+                let why = format!(
+                    "{} sends to {hardware}, another card ({}).",
+                    case.host_name(host),
+                    case.cite(*place)
+                );
+                let name = case.name(node);
+                return Some(Answer {
+                    confidence: Confidence::Certain,
+                    cause: format!("Another machine has the address of {name}, {address}."),
+                    check: format!("ip neigh show {address}  # elsewhere; `ip link` on {name}"),
+                    remedy: "Take it from that machine, then `ip neigh flush all` on all nodes.".to_owned(),
+                    why,
+                    more: "The others send to that machine. The two commands must show the same hardware address. No log names this cause."
+                        .to_owned(),
+                });
+            }
+        }
+    }
+    refused(case)
+}
+
+/// A node runs, and yet packets to its address are refused.
+fn refused(case: &Case) -> Option<Answer> {
+    // Those faults make links go down early, too.
+    if random_loss(case).or_else(|| no_path(case)).is_some() {
+        return None;
+    }
+    let outage = case
+        .outage
+        .as_ref()
+        .filter(|outage| outage.outside.len() == 1 && !outage.orderly)?;
+    let node = *outage.outside.first()?;
+    // A paused process also left the other nodes without an answer.
+    let paused = |event: &LogEvent| matches!(event, LogEvent::Paused(_));
+    let runs = case
+        .host(node)
+        .is_some_and(|host| runs_alone(host, node) && !host.has_event(paused));
+    let (_, place) = case
+        .refuses(node)
+        .filter(|(is_refused, _)| *is_refused && runs)?;
+    let why = format!(
+        "It runs, and yet a host refuses packets for it ({}).",
+        case.cite(place)
+    );
+    let name = case.name(node);
+    let address = target(case, Some(node));
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!("A firewall rejects packets to {name}, or another machine has its address."),
+        check: format!("nft list ruleset; iptables -S  # on {name}: a rule that rejects?"),
+        remedy: "Open 5405/udp there; if it is open, look for the other machine.".to_owned(),
+        why,
+        more: format!(
+            "`ip neigh show {address}` on another node and `ip link` on {name} must show the same hardware address."
+        ),
+    })
+}
+
+/// The name of a node leads to its loopback interface.
+pub(crate) fn loopback(case: &Case) -> Option<Answer> {
+    let (host, address, place) = case.hosts.iter().find_map(|host| {
+        let own = host.entries(|event| matches!(event, LogEvent::OwnAddress { .. }));
+        own.rev().find_map(|entry| match &entry.event {
+            LogEvent::OwnAddress { address, .. } if address.starts_with("127.") => {
+                Some((host, address, entry.place))
+            }
+            _ => None,
+        })
+    })?;
+    let name = case.host_name(host);
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!("{name} uses {address} as its address, which no other node reaches."),
+        check: format!("getent ahosts {name}; grep -n 127 /etc/hosts  # on {name}"),
+        remedy: "Remove its name from that line of /etc/hosts, then restart corosync.".to_owned(),
+        why: format!("Its log says so ({}).", case.cite(place)),
+        more: "Debian's installer writes `127.0.1.1 NAME`. Addresses instead of names in corosync.conf prevent this.".to_owned(),
+    })
+}

@@ -1,0 +1,326 @@
+//! Broken paths between two nodes that other nodes still hear.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::links::{Works, links, ping};
+use super::loss::random_loss;
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::{Case, losses};
+use crate::logs::event::LogEvent;
+use crate::logs::host::Host;
+use crate::logs::input::{Entry, Place};
+
+/// Successive rings of the same nodes that show that an outside node is heard.
+const SAME_RINGS_MIN: usize = 3;
+
+/// Successive messages about a missing token, without a new ring, that show the same.
+const SILENCES_MIN: usize = 6;
+
+/// A node doesn't hear another one, but the rest hears both: the same nodes form ring after ring.
+pub(crate) fn no_path(case: &Case) -> Option<Answer> {
+    case.cache
+        .no_path
+        .get_or_init(|| repeated_rings(case))
+        .clone()
+}
+
+fn repeated_rings(case: &Case) -> Option<Answer> {
+    if random_loss(case).is_some() {
+        return None;
+    }
+    let rings = case.hosts.iter().filter_map(|host| {
+        let (first, members) = same_rings(host)?;
+        let outside: BTreeSet<u32> = case.nodes.difference(members).copied().collect();
+        // If no node is outside, the token was lost.
+        (members.len() == 1 || !outside.is_empty()).then_some((host, first, outside))
+    });
+    let silences = || {
+        let mut silences = case
+            .hosts
+            .iter()
+            .filter_map(|host| Some((host, lasting_silence(host)?, BTreeSet::new())));
+        silences.next()
+    };
+    // The host that lost the fewest nodes is best informed.
+    let rings = rings.min_by_key(|(_, _, outside)| {
+        if outside.is_empty() {
+            usize::MAX
+        } else {
+            outside.len()
+        }
+    });
+    let (host, entry, outside) = rings.or_else(silences)?;
+    let ends = broken_link(case);
+    let has_ends = ends.is_some();
+    let (what, check) = match (ends, &outside.iter().copied().collect::<Vec<_>>()[..]) {
+        (Some((one, other)), _) => (
+            format!("{one} and {other} have no path to each other; the others hear both."),
+            format!("corosync-cfgtool -n  # on {one} and {other}: which is not `connected`"),
+        ),
+        (None, [other]) => unheard(case, *other),
+        (None, _) => {
+            let name = case.host_name(host);
+            (
+                format!("{name} has no path to some of the others, and they hear each other."),
+                format!("tcpdump -ni any udp port 5405  # on the others: is {name} missing?"),
+            )
+        }
+    };
+    // Random loss can do that, too; then links go down and up, or the log has no links.
+    let is_clear =
+        has_ends && !outside.is_empty() && !case.is_cut && !case.hosts.iter().any(came_back);
+    Some(Answer {
+        confidence: if is_clear {
+            Confidence::Certain
+        } else {
+            Confidence::Likely
+        },
+        cause: what,
+        check,
+        remedy: "Compare the nodelists; open that path in firewalls and switches.".to_owned(),
+        why: format!(
+            "New rings keep forming, though no node joins or leaves ({}).",
+            case.cite(entry.place)
+        ),
+        more: format!(
+            "{}, whose log shows it, may be healthy itself. One broken direction is enough.",
+            case.host_name(host)
+        ),
+    })
+}
+
+/// Returns true if a link went down and up again.
+fn came_back(host: &Host) -> bool {
+    let mut down = BTreeSet::new();
+    host.log.iter().any(|entry| match entry.event {
+        LogEvent::Link {
+            node,
+            link,
+            up: false,
+        } => {
+            down.insert((node, link));
+            false
+        }
+        LogEvent::Link {
+            node,
+            link,
+            up: true,
+        } => down.contains(&(node, link)),
+        _ => false,
+    })
+}
+
+/// Returns the ends of a link that is down. Only nodes without a path log it.
+fn broken_link(case: &Case) -> Option<(String, String)> {
+    let has_links = |host: &Host| {
+        host.has_event(|event| matches!(event, LogEvent::Link { .. }))
+            || host.links.iter().any(|(_, links)| links.is_knet)
+    };
+    let works = links(case);
+    case.hosts
+        .iter()
+        .filter(|host| has_links(host))
+        .find_map(|host| {
+            let mut down = works
+                .iter()
+                .filter(|((by, ..), (works, _))| host.id == Some(*by) && !works)
+                .filter(|((by, node, _), _)| !is_lost_elsewhere(&works, *by, *node));
+            let ((_, node, _), _) = down.next()?;
+            Some((case.host_name(host), case.name(*node)))
+        })
+}
+
+/// Returns true if a third node has no link to this one either: then it isn't the path between two nodes that is broken.
+fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
+    let mut others: BTreeMap<u32, bool> = BTreeMap::new();
+    for ((other, ..), (works, _)) in works
+        .iter()
+        .filter(|((other, peer, _), _)| *other != by && *peer == node)
+    {
+        *others.entry(*other).or_default() |= works;
+    }
+    others.into_values().any(|works| !works)
+}
+
+/// Returns the first of several rings in a row of the same nodes, and these nodes.
+fn same_rings(host: &Host) -> Option<(&Entry, &BTreeSet<u32>)> {
+    let rings: Vec<&Entry> = host
+        .entries(|event| matches!(event, LogEvent::Ring { .. }))
+        .collect();
+    // A node that left may have returned at once.
+    let is_same = |entry: &&Entry| matches!(&entry.event, LogEvent::Ring { joined, left, .. } if joined == left);
+    let same = rings
+        .windows(SAME_RINGS_MIN)
+        .find(|all| all.iter().all(is_same))?;
+    let mut members = host
+        .log
+        .iter()
+        .rev()
+        .filter_map(|entry| match &entry.event {
+            LogEvent::Members(members) if entry.place < same[SAME_RINGS_MIN - 1].place => {
+                Some(members)
+            }
+            _ => None,
+        });
+    Some((same[0], members.next()?))
+}
+
+/// Returns where a host stops receiving the token, without being alone: it hears other nodes, but not all of them hear it.
+fn lasting_silence(host: &Host) -> Option<&Entry> {
+    let is_about = |event: &LogEvent| {
+        matches!(
+            event,
+            LogEvent::NoToken(_) | LogEvent::Ring { .. } | LogEvent::Starts | LogEvent::Stopped
+        )
+    };
+    let last: Vec<&Entry> = host
+        .entries(is_about)
+        .rev()
+        .take_while(|entry| matches!(entry.event, LogEvent::NoToken(_)))
+        .collect();
+    let silence = |entry: &Entry| {
+        if let LogEvent::NoToken(silence) = entry.event {
+            silence
+        } else {
+            0.0
+        }
+    };
+    let grows = last
+        .windows(2)
+        .all(|pair| silence(pair[0]) > silence(pair[1]));
+    last.last()
+        .copied()
+        .filter(|_| grows && last.len() >= SILENCES_MIN)
+}
+
+/// Describes which node doesn't hear the one outside.
+fn unheard(case: &Case, node: u32) -> (String, String) {
+    let name = case.name(node);
+    // The token goes from each node to the one with the next id. The first node to miss it has not heard the one before it.
+    let mut after = case.nodes.range(node + 1..);
+    let next = after
+        .next()
+        .or(case.nodes.first())
+        .filter(|next| **next != node);
+    let host = next.and_then(|next| case.host(*next));
+    match host.filter(|host| host.has_event(|event| *event == LogEvent::TokenLost)) {
+        Some(host) => {
+            let deaf = case.host_name(host);
+            (
+                format!("{deaf} does not hear {name}; the others hear both."),
+                format!("tcpdump -ni any udp port 5405  # on {deaf}: is {name} missing?"),
+            )
+        }
+        None => (
+            format!("{name} is heard, but not by all of the others."),
+            "tcpdump -ni any udp port 5405  # on the others: is it missing?".to_owned(),
+        ),
+    }
+}
+
+/// Two nodes run and hear other nodes, but no link between them works.
+pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
+    case.cache
+        .no_link_between
+        .get_or_init(|| find_no_link_between(case))
+        .clone()
+}
+
+fn find_no_link_between(case: &Case) -> Option<Answer> {
+    if random_loss(case).or_else(|| no_path(case)).is_some() {
+        return None;
+    }
+    let in_logs = || unlinked_member(case).or_else(|| half_linked(case));
+    let (a, b, place, confidence) = apart(case).or_else(in_logs)?;
+    let ping = ping(case, b);
+    let (a, b) = (case.name(a), case.name(b));
+    Some(Answer {
+        confidence,
+        cause: format!("{a} and {b} have no path to each other; the others hear both."),
+        check: format!("{ping}; nft list ruleset  # on {a}, then the reverse"),
+        remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
+        why: format!(
+            "No link between them works; others hear them ({}).",
+            case.cite(place)
+        ),
+        more: "One direction is enough: knet counts a link as down if it gets no answers."
+            .to_owned(),
+    })
+}
+
+/// Finds two nodes that show each other's links as down, and both reach a third one.
+fn apart(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+    let works = links(case);
+    let ids: BTreeSet<u32> = case.hosts.iter().filter_map(|host| host.id).collect();
+    let of = |by: u32| works.iter().filter(move |((from, ..), _)| *from == by);
+    // An output may be cut off.
+    let names = |by: u32, other: u32| of(by).any(|((_, node, _), _)| *node == other);
+    let hears =
+        |by: u32, other: u32| of(by).any(|((_, node, _), (works, _))| *node == other && *works);
+    // Without a node that both hear, they are on two sides of a partition.
+    let is_bridged = |a: u32, b: u32| {
+        case.nodes
+            .iter()
+            .any(|third| hears(a, *third) && hears(b, *third))
+    };
+    ids.iter().find_map(|a| {
+        let b = ids.range(a + 1..).find(|b| {
+            let (a, b) = (*a, **b);
+            names(a, b) && names(b, a) && !hears(a, b) && !hears(b, a) && is_bridged(a, b)
+        })?;
+        let (_, (_, place)) = of(*a).find(|((_, node, _), _)| node == b)?;
+        let is_shown = [a, b]
+            .iter()
+            .all(|id| case.host(**id).is_some_and(|host| !host.links.is_empty()));
+        Some((
+            *a,
+            *b,
+            *place,
+            if is_shown {
+                Confidence::Certain
+            } else {
+                Confidence::Likely
+            },
+        ))
+    })
+}
+
+/// A host logs that no link to a node works, but both stay in the ring.
+fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+    let works = links(case);
+    case.hosts.iter().find_map(|host| {
+        let is_about = |event: &LogEvent| {
+            !matches!(event, LogEvent::Retransmits(_) | LogEvent::Message(_) | LogEvent::LongPacketsLost(_))
+        };
+        let mut newest = host.entries(is_about).rev();
+        let (lost, before) = (newest.next()?, newest.next()?);
+        let LogEvent::NoLinks(node) = lost.event else { return None };
+        let is_down = matches!(before.event, LogEvent::Link { node: other, up: false, .. } if other == node);
+        let is_member = |event: &LogEvent| matches!(event, LogEvent::Members(members) if members.len() > 2 && members.contains(&node));
+        let members = host.entries(|event| matches!(event, LogEvent::Members(_))).next_back()?;
+        // Only a new ring excludes a node that is off.
+        let is_later = |entry: &Entry| entry.at.zip(lost.at).is_none_or(|(at, lost)| at.since(lost) > 0.0);
+        let mut missed = case.hosts.iter().flat_map(|host| host.entries(|event| *event == LogEvent::TokenLost));
+        let is_missed = missed.any(is_later) || is_lost_elsewhere(&works, host.id?, node);
+        (is_down && !is_missed && is_member(&members.event)).then_some((host.id?, node, lost.place, Confidence::Likely))
+    })
+}
+
+/// A host lost several nodes, and only the links to one of them are down: the others hear that one.
+fn half_linked(case: &Case) -> Option<(u32, u32, Place, Confidence)> {
+    let works = links(case);
+    case.hosts.iter().find_map(|host| {
+        let id = host.id?;
+        let last = losses(host)
+            .into_iter()
+            .rfind(|loss| !loss.orderly && !loss.are_back)?;
+        let of_host = works
+            .iter()
+            .filter(|((by, node, _), _)| *by == id && last.left.contains(node));
+        let (up, down): (Vec<_>, Vec<_>) = of_host.partition(|(_, (works, _))| *works);
+        let ((_, node, _), (_, place)) = down.first()?;
+        let is_one = down.iter().all(|((_, other, _), _)| other == node)
+            && !up.iter().any(|((_, other, _), _)| other == node);
+        (is_one && !up.is_empty()).then_some((id, *node, *place, Confidence::Likely))
+    })
+}

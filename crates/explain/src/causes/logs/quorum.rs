@@ -1,0 +1,362 @@
+//! Missing votes, and votes that are counted wrongly.
+
+use std::collections::BTreeSet;
+
+use super::files::removed;
+use super::links::ping;
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::Case;
+use crate::logs::event::LogEvent;
+use crate::logs::host::Host;
+use crate::logs::input::Place;
+
+/// More votes are expected than the nodelist has.
+pub(crate) fn excess_votes(case: &Case) -> Option<Answer> {
+    let listed = case
+        .files
+        .iter()
+        .map(|file| file.nodes.iter().map(|node| node.votes).sum::<u32>())
+        .max()?;
+    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let (place, quorum) = shown.find(|(_, quorum)| !quorum.quorate && quorum.expected > listed)?;
+    if case.has_device || listed == 0 {
+        return None;
+    }
+    let expected = quorum.expected;
+    let is_in_file = case
+        .files
+        .iter()
+        .any(|file| file.quorum_options().expected_votes == expected);
+    let (remedy, more) = if is_in_file {
+        (
+            "Remove `expected_votes` from all files, then `corosync-cfgtool -R`.".to_owned(),
+            "The votes follow from the nodelist.",
+        )
+    } else {
+        (
+            "`corosync-cfgtool -R` on one node: the votes follow from the nodelist.".to_owned(),
+            "`corosync-quorumtool -e` raised it, or the file was changed without a reload.",
+        )
+    };
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!(
+            "No quorum: corosync expects {expected} votes, and the nodelist has {listed}."
+        ),
+        check: "corosync-quorumtool -s; corosync-cmapctl nodelist.".to_owned(),
+        remedy,
+        why: format!(
+            "{} votes are there, and {} are needed ({}).",
+            quorum.total,
+            quorum.needed,
+            case.cite(*place)
+        ),
+        more: more.to_owned(),
+    })
+}
+
+/// Votes are missing, but the others are enough.
+pub(crate) fn missing_votes(case: &Case) -> Option<Answer> {
+    if case.outage.is_some() || case.has_device {
+        return None;
+    }
+    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let (place, quorum) = shown.find(|(_, quorum)| {
+        quorum.quorate
+            && quorum.device.is_none()
+            && (1..quorum.expected).contains(&quorum.total)
+            && quorum.all().is_some()
+    })?;
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: "A vote is missing: a node is off or cut off, or a quorum device idle.".to_owned(),
+        check: "corosync-cfgtool -s  # which node is `disconnected`?".to_owned(),
+        remedy: "Start what is missing, or repair its network.".to_owned(),
+        why: format!(
+            "{} of {} votes are there, enough for quorum ({}).",
+            quorum.total,
+            quorum.expected,
+            case.cite(*place)
+        ),
+        more: String::new(),
+    })
+}
+
+/// The quorum device is configured, but its daemon doesn't run.
+pub(crate) fn idle_device(case: &Case) -> Option<Answer> {
+    let shown = case
+        .hosts
+        .iter()
+        .filter_map(|host| Some((host, host.last_quorum()?)));
+    let idle: Vec<_> = shown
+        .filter(|(_, (_, quorum))| quorum.lacks("Qdevice"))
+        .collect();
+    let (_, (place, quorum)) = idle.first().filter(|_| case.has_device)?;
+    let names: Vec<String> = idle.iter().map(|(host, _)| case.host_name(host)).collect();
+    let votes = format!("{} of {} votes are there", quorum.total, quorum.expected);
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "The configured quorum device is inactive: corosync-qdevice doesn't run.".to_owned(),
+        check: format!("systemctl status corosync-qdevice  # on {}", names.join(", ")),
+        remedy: "`systemctl enable --now corosync-qdevice` on every node.".to_owned(),
+        why: format!("`Flags` lacks `Qdevice`; {votes} ({}).", case.cite(*place)),
+        more: "corosync expects the device's vote nevertheless, so the quorum is lost with one node less. It starts no device by itself."
+            .to_owned(),
+    })
+}
+
+/// `two_node` was written into the file after corosync had read it.
+pub(crate) fn idle_two_node(case: &Case) -> Option<Answer> {
+    let mut shown = case.hosts.iter().filter_map(Host::last_quorum);
+    let (place, _) = shown.find(|(_, quorum)| quorum.lacks("2Node") && quorum.expected == 2)?;
+    if !case.has_two_node {
+        return None;
+    }
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "`two_node: 1` is in corosync.conf, and corosync does not use it yet.".to_owned(),
+        check: "corosync-quorumtool -s  # on both nodes: `Flags`".to_owned(),
+        remedy: "`corosync-cfgtool -R` on one node, while both are up.".to_owned(),
+        why: format!("`Flags` lacks `2Node` ({}).", case.cite(*place)),
+        more: "Until then, each node stops its services when it loses the other one.".to_owned(),
+    })
+}
+
+/// A host that waits for all nodes.
+struct Waiting<'a> {
+    host: &'a Host,
+    place: Place,
+    votes: u32,
+    expected: u32,
+}
+
+fn waiting<'a>(case: &Case, host: &'a Host) -> Option<Waiting<'a>> {
+    let blocked = host.last_quorum().filter(|(_, quorum)| {
+        !quorum.quorate
+            && quorum.has("WaitForAll")
+            && quorum.total >= quorum.needed
+            && quorum.needed > 0
+    });
+    // An excerpt may lack the line about quorum.
+    let is_about = |event: &LogEvent| match event {
+        LogEvent::WaitsForAll { .. } | LogEvent::Quorate(_) | LogEvent::Ended(_) => true,
+        LogEvent::Members(members) => *members == case.nodes,
+        _ => false,
+    };
+    let (place, votes, expected) = if let Some((place, quorum)) = blocked {
+        (*place, quorum.total, quorum.expected)
+    } else {
+        let last = host.entries(is_about).next_back()?;
+        match last.event {
+            LogEvent::WaitsForAll { votes, expected } if votes < expected => {
+                (last.place, votes, expected)
+            }
+            _ => return None,
+        }
+    };
+    host.no_daemon.is_none().then_some(Waiting {
+        host,
+        place,
+        votes,
+        expected,
+    })
+}
+
+/// Nodes wait for each other after a cold start.
+fn wait_apart(case: &Case, all: &[Waiting<'_>], present: &BTreeSet<u32>) -> Option<Answer> {
+    let one = all.first().filter(|_| !present.is_empty())?;
+    let (other, members) = all.iter().find_map(|other| {
+        let members = other
+            .host
+            .members()
+            .filter(|members| members.is_disjoint(present))?;
+        Some((other, members))
+    })?;
+    let (a, b) = (case.host_name(one.host), case.host_name(other.host));
+    let shown = |waiting: &Waiting<'_>| waiting.host.last_quorum().is_some();
+    Some(Answer {
+        // The log of a killed process looks the same.
+        confidence: if shown(one) && shown(other) { Confidence::Certain } else { Confidence::Likely },
+        cause: format!("{a} and {b} both run, but can't reach each other."),
+        check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping(case, *members.first()?)),
+        remedy: "Open 5405/udp in both directions, or repair the network between.".to_owned(),
+        why: format!("Each waits ({}, {}).", case.cite(one.place), case.cite(other.place)),
+        more: "After a cold start, there is no quorum until all nodes have met. Don't cancel the wait: both sides could have quorum then."
+            .to_owned(),
+    })
+}
+
+/// A cold start waits for nodes that are off or unreachable.
+pub(crate) fn waits_for_all(case: &Case) -> Option<Answer> {
+    let mut all: Vec<_> = case
+        .hosts
+        .iter()
+        .filter_map(|host| waiting(case, host))
+        .collect();
+    all.sort_by_key(|waiting| waiting.host.last_quorum().is_none());
+    let Waiting {
+        host,
+        place,
+        votes,
+        expected,
+    } = *all.first()?;
+    let present = host.members().unwrap_or_default();
+    if let Some(answer) = wait_apart(case, &all, &present) {
+        return Some(answer);
+    }
+    let missing = case.others(&present);
+    let who = if present.is_empty() || missing.is_empty() {
+        "the others".to_owned()
+    } else {
+        case.list(missing)
+    };
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "After a cold start, the cluster waits until all nodes have joined.".to_owned(),
+        check: "corosync-quorumtool -s  # `Flags: WaitForAll`".to_owned(),
+        remedy: format!("Start {who}; if corosync runs there, open 5405/udp to it."),
+        why: format!("{votes} of {expected} votes are there ({}).", case.cite(place)),
+        more: "`two_node` switches `wait_for_all` on. If a node is gone for good, and no other part of the cluster runs: \
+               `corosync-cmapctl -s quorum.cancel_wait_for_all u8 1`."
+            .to_owned(),
+    })
+}
+
+/// Too few votes are present, and nothing else explains it.
+pub(crate) fn too_few_votes(case: &Case) -> Option<Answer> {
+    if excess_votes(case).or_else(|| removed(case)).is_some() {
+        return None;
+    }
+    let shown = || case.hosts.iter().filter_map(Host::last_quorum);
+    let (place, quorum) = shown().max_by_key(|(_, quorum)| quorum.total)?;
+    // An output that was cut off may be that of a side with quorum.
+    if shown().any(|(_, quorum)| quorum.quorate || quorum.needed == 0)
+        || quorum.total >= quorum.needed
+    {
+        return None;
+    }
+    let members = quorum.all().into_iter().flatten();
+    let present: BTreeSet<u32> = members.map(|(node, _)| *node).collect();
+    let missing = if present.is_empty() {
+        Vec::new()
+    } else {
+        case.others(&present)
+    };
+    if let Some(split) = split(case, &present, &missing, *place) {
+        return Some(split);
+    }
+    let who = case.list(missing);
+    // The missing nodes may run, and have quorum.
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!(
+            "No quorum: {} of {} votes are there, and {} are needed.",
+            quorum.total, quorum.expected, quorum.needed
+        ),
+        check: "ip -br link; corosync-cfgtool -s  # which nodes are `disconnected`?".to_owned(),
+        remedy: if who.is_empty() {
+            "Start or reconnect the missing nodes; unlist any that are gone for good.".to_owned()
+        } else {
+            format!("Start {who}, or repair the network to them.")
+        },
+        why: format!(
+            "Every listed node counts, running or not ({}).",
+            case.cite(*place)
+        ),
+        more: if quorum.expected == 2 {
+            "To keep one of two nodes running alone: `two_node: 1` in the `quorum` section of both, and fencing that works."
+        } else {
+            "If a machine is gone for good, remove it from all files, then `corosync-cfgtool -R` on one node. Never while it may \
+             still run: both sides could have quorum then."
+        }
+        .to_owned(),
+    })
+}
+
+/// More than two sides run, often each node by itself.
+fn all_apart(case: &Case, sides: &BTreeSet<Vec<u32>>, place: Place) -> Answer {
+    let sides: Vec<String> = sides
+        .iter()
+        .map(|side| case.list(side.iter().copied()))
+        .collect();
+    Answer {
+        confidence: Confidence::Likely,
+        cause: format!("No quorum: {} run without each other.", sides.join(" | ")),
+        check: "sha256sum /etc/corosync/*; nft list ruleset  # on every node".to_owned(),
+        remedy: "Repair what they share: a switch, firewall rules, corosync.conf, the key.".to_owned(),
+        why: format!("None of them sees another ({}).", case.cite(place)),
+        more: "If one cable were cut, the rest would be together. So look for what all have in common: a file, a firewall, a switch, \
+               multicast."
+            .to_owned(),
+    }
+}
+
+/// Returns the rings that tools show.
+pub(crate) fn sides(case: &Case) -> BTreeSet<Vec<u32>> {
+    let shown = case.hosts.iter().filter_map(Host::last_quorum);
+    shown
+        .filter_map(|(_, quorum)| Some(quorum.all()?.keys().copied().collect()))
+        .collect()
+}
+
+/// Nodes run on both sides, and neither has enough votes.
+fn split(case: &Case, present: &BTreeSet<u32>, missing: &[u32], place: Place) -> Option<Answer> {
+    let here = case
+        .hosts
+        .iter()
+        .filter(|host| host.id.is_some_and(|id| present.contains(&id)));
+    let reached: BTreeSet<u32> = here
+        .filter_map(|host| host.links.last())
+        .filter(|(_, links)| links.is_knet)
+        .flat_map(|(_, links)| &links.works)
+        .filter_map(|((node, _), works)| works.then_some(*node))
+        .collect();
+    let runs = |node: &&u32| {
+        let host = case.host(**node);
+        host.is_some_and(|host| host.last_quorum().is_some()) || reached.contains(node)
+    };
+    let running: Vec<u32> = missing.iter().filter(runs).copied().collect();
+    let first = *running.first()?;
+    let sides = sides(case);
+    if sides.len() > 2 {
+        return Some(all_apart(case, &sides, place));
+    }
+    let (a, b) = (
+        case.list(present.iter().copied()),
+        case.list(running.clone()),
+    );
+    let is_reached = running.iter().all(|node| reached.contains(node));
+    let (check, remedy) = if is_reached {
+        (
+            "sha256sum /etc/corosync/corosync.conf  # on every node".to_owned(),
+            "Give all nodes the same corosync.conf, then restart corosync.",
+        )
+    } else {
+        (
+            format!("{}; corosync-cfgtool -s", ping(case, first)),
+            "Repair the network between them. Remove no node from the files.",
+        )
+    };
+    Some(Answer {
+        confidence: if is_reached {
+            Confidence::Likely
+        } else {
+            Confidence::Certain
+        },
+        cause: format!("No quorum: {a} on one side, {b} on the other."),
+        check,
+        remedy: remedy.to_owned(),
+        why: if is_reached {
+            format!(
+                "Their links work, and they form no ring ({}).",
+                case.cite(place)
+            )
+        } else {
+            format!(
+                "Both sides run, with too few votes each ({}).",
+                case.cite(place)
+            )
+        },
+        more: "The logs of both sides say more.".to_owned(),
+    })
+}

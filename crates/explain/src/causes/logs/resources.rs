@@ -1,0 +1,158 @@
+//! Faults of nodes and resources that `crm_mon` and `pcs status` show.
+
+use std::collections::BTreeSet;
+
+use super::split::{both_quorate, quorate_alone, two_clusters, two_node};
+use crate::answer::{Answer, Confidence};
+use crate::logs::case::Case;
+use crate::logs::input::Place;
+use crate::logs::tools::Resources;
+
+/// Returns the last output of each host that `is` accepts.
+fn shown(case: &Case, is: impl Fn(&Resources) -> bool) -> Option<(Place, &Resources)> {
+    let mut last = case.hosts.iter().filter_map(|host| host.resources.last());
+    let (place, resources) = last.find(|(_, resources)| is(resources))?;
+    Some((*place, resources))
+}
+
+fn list(names: &BTreeSet<String>) -> String {
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    names.join(", ")
+}
+
+/// Chooses the form for one or for several.
+fn form<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a str) -> &'a str {
+    if names.len() == 1 { one } else { several }
+}
+
+/// Pacemaker starts nothing without a fence device.
+pub(crate) fn no_fence_device(case: &Case) -> Option<Answer> {
+    let (place, _) = shown(case, |it| {
+        it.lacks_device && !(it.stopped.is_empty() && it.unclean.is_empty())
+    })?;
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "Pacemaker starts nothing: fencing is on, and there is no fence device.".to_owned(),
+        check: "pcs stonith status; pcs property config stonith-enabled".to_owned(),
+        remedy: "Add a device that can switch each machine: `pcs stonith create`.".to_owned(),
+        why: format!("It warns of that ({}).", case.cite(place)),
+        more:
+            "`stonith-enabled=false` is for tests: after a split, a service may run on both sides."
+                .to_owned(),
+    })
+}
+
+/// Pacemaker's daemons have not found each other yet: all nodes look lost.
+pub(crate) fn no_coordinator(case: &Case) -> Option<Answer> {
+    let (place, _) = shown(case, |it| it.lacks_coordinator)?;
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "Pacemaker has only just started, or its nodes do not find each other.".to_owned(),
+        check: "corosync-quorumtool -s; systemctl status pacemaker  # on each node".to_owned(),
+        remedy: "Wait a minute. Then start what does not run.".to_owned(),
+        why: format!("It has no coordinator yet ({}).", case.cite(place)),
+        more: "`UNCLEAN (offline)` means nothing until then: confirm no node as lost.".to_owned(),
+    })
+}
+
+/// A lost node wasn't fenced.
+pub(crate) fn unfenced(case: &Case) -> Option<Answer> {
+    let split = || both_quorate(case).or_else(|| quorate_alone(case));
+    if two_node(case)
+        .or_else(|| two_clusters(case))
+        .or_else(split)
+        .is_some()
+    {
+        return None;
+    }
+    let is_lost = |it: &Resources| {
+        !it.unclean.is_empty() && !it.lacks_device && !it.lacks_coordinator && !it.online.is_empty()
+    };
+    let (place, resources) = shown(case, is_lost)?;
+    let names = list(&resources.unclean);
+    let one = resources.unclean.first()?;
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!(
+            "{names} {}",
+            form(
+                &resources.unclean,
+                "was lost and is not fenced, so what it ran waits.",
+                "were lost and are not fenced, so what they ran waits."
+            )
+        ),
+        check: format!("stonith_admin --history {one}; pcs stonith status"),
+        remedy: format!("Repair its fence device. If it is off: `pcs stonith confirm {one}`."),
+        why: format!("It is UNCLEAN ({}).", case.cite(place)),
+        more: "No other node starts its services until it has certainly stopped. Confirm only what you have seen.".to_owned(),
+    })
+}
+
+/// An agent fails.
+pub(crate) fn agent_fails(case: &Case) -> Option<Answer> {
+    let (place, resources) = shown(case, |it| !it.failures.is_empty())?;
+    let is_down = |resource: &str| resources.stopped.contains(resource);
+    let first = resources.failures.iter().find(|it| is_down(&it.resource));
+    let first = first.or(resources.failures.first())?;
+    let (resource, action) = (&first.resource, &first.action);
+    let failures = resources.failures.iter();
+    let same = failures.filter(|it| (&it.resource, &it.action) == (resource, action));
+    let nodes: BTreeSet<String> = same.map(|it| it.node.clone()).collect();
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!(
+            "The agent of {resource} fails to {action} it on {}.",
+            list(&nodes)
+        ),
+        check: format!(
+            "pcs resource debug-{action} {resource}  # on {}",
+            first.node
+        ),
+        remedy: format!("Fix the reported problem, then `pcs resource cleanup {resource}`."),
+        why: format!("{} ({}).", first.answer, case.cite(place)),
+        more: "Pacemaker doesn't retry on a node with too many failures until they are cleaned up."
+            .to_owned(),
+    })
+}
+
+/// Pacemaker is in maintenance mode.
+pub(crate) fn maintenance(case: &Case) -> Option<Answer> {
+    let (place, _) = shown(case, |it| it.is_idle)?;
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: "Maintenance mode is on: Pacemaker leaves everything as it is.".to_owned(),
+        check: "pcs property config maintenance-mode".to_owned(),
+        remedy: "`pcs property set maintenance-mode=false` when the work is done.".to_owned(),
+        why: format!("Resource management is disabled ({}).", case.cite(place)),
+        more: String::new(),
+    })
+}
+
+/// Nodes are offline, and nothing else is known.
+pub(crate) fn offline(case: &Case) -> Option<Answer> {
+    let (place, resources) = shown(case, |it| !it.offline.is_empty())?;
+    if case.outage.is_some() || resources.offline == resources.unclean {
+        return None;
+    }
+    let names = list(&resources.offline);
+    let one = resources.offline.first()?;
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!(
+            "{names} {}",
+            form(
+                &resources.offline,
+                "is off or cut off, or its corosync doesn't run.",
+                "are off or cut off, or their corosync doesn't run."
+            )
+        ),
+        check: format!("ping -c 3 {one}; ssh {one} systemctl status corosync pacemaker"),
+        remedy: format!("Start {one}, or repair its network. Its log says more."),
+        why: format!("Pacemaker counts it as offline ({}).", case.cite(place)),
+        more: if resources.quorate == Some(false) {
+            "This side has no quorum without it, and has stopped its services.".to_owned()
+        } else {
+            String::new()
+        },
+    })
+}

@@ -1,0 +1,232 @@
+//! Configuration, port or key differ between nodes.
+
+use ringwright_sims::Implementation;
+
+use super::Split;
+use crate::cause::{Advice, Cause};
+use crate::evidence::fact::{FactKind, UnreadableReason};
+use crate::evidence::judge::{Assessment, Case};
+use crate::evidence::verdict::Reason;
+use crate::simulate::draft::Draft;
+use crate::simulate::fault::{Circumstance, Fault, Victim, always};
+use crate::simulate::remedy::Remedy;
+use crate::simulate::{Question, conf};
+
+pub(crate) const SPLIT: Split = Split {
+    cause: &CAUSE,
+    judge: Some(judge),
+    faults: FAULTS,
+};
+
+const CAUSE: Cause = Cause {
+    letter: 'E',
+    title: "configuration, port or key differ between nodes",
+    mechanism,
+    signs,
+    advice: Advice {
+        cause: "{} has another corosync.conf or authkey than the others.",
+        check: "sha256sum /etc/corosync/{corosync.conf,authkey}  # on each node",
+        remedy: "Copy both files from one node to all, then restart corosync.",
+    },
+    ..Cause::USUAL
+};
+
+fn mechanism(_: bool) -> &'static str {
+    "The files or keys of the nodes differ, or a daemon still runs with an older file: nodes that do not list one \
+         another, or that use different ports or keys, cannot communicate."
+}
+
+fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
+    if is_knet {
+        &[
+            "different keys, in the logs of both sides: `Digest does not match. Check crypto key and configuration.` and \
+                 `rx: Unable to decrypt packet from ADDRESS`. The node that names all others has the wrong key",
+            "checksums of corosync.conf and authkey differ, or the daemon is older than the file",
+            "`corosync-cfgtool -s`: no line for a node that this file does not list",
+        ]
+    } else {
+        &[
+            "checksums of corosync.conf and authkey differ, or the daemon is older than the file",
+            "log: `Received message has invalid digest... ignoring.` on both sides if the keys differ",
+            "ss -lun: another port, or 127.0.0.1",
+        ]
+    }
+}
+
+/// E: datagrams are interpreted differently or go to the wrong place, or the files differ.
+fn judge(case: &Case<'_>) -> Assessment {
+    let mut assessment = Assessment::default();
+    let telling = |kind: &FactKind| {
+        matches!(
+            kind,
+            FactKind::OtherPort { .. }
+                | FactKind::OtherCrypto { .. }
+                | FactKind::Unlisted { .. }
+                | FactKind::Rejected { .. }
+                | FactKind::FilesDiffer { .. }
+        )
+    };
+    assessment.supported = case.because_all(telling, "");
+    let unread = |kind: &FactKind| matches!(kind, FactKind::Unreadable { reason, .. } if *reason != UnreadableReason::Changed);
+    let unread = case.because_all(unread, "");
+    if case.is_readable() {
+        assessment.supported.extend(unread);
+    } else {
+        assessment.silent.extend(unread);
+    }
+    let unsupported = |kind: &FactKind| matches!(kind, FactKind::Unsupported { .. });
+    let unsupported = case.because_all(unsupported, "");
+    assessment.silent.extend(unsupported);
+    for fact in case.seen(|kind| matches!(kind, FactKind::NeverSpeaks { .. })) {
+        if let FactKind::NeverSpeaks { node } = fact.kind
+            && case.outside.iter().any(|(outside, _)| *outside == node)
+            && !case.is_absent(node)
+        {
+            let conclusion = "its machine is up: its nodelist may lack the other nodes";
+            assessment.supported.push(case.because(fact, conclusion));
+        }
+    }
+    for fact in case.seen(|kind| matches!(kind, FactKind::FilesAgree { .. })) {
+        if case.facts.nodes.len() <= count_files(case) {
+            assessment
+                .ruled_out
+                .push(case.because(fact, "if these are the files that the daemons loaded"));
+        }
+    }
+    if assessment.supported.is_empty()
+        && assessment.ruled_out.is_empty()
+        && assessment.silent.is_empty()
+    {
+        assessment.silent.push(Reason {
+            at: None,
+            text: "ports and encryption match; only the files of all nodes can show whether each nodelist is complete".into(),
+        });
+    }
+    assessment
+}
+
+fn count_files(case: &Case<'_>) -> usize {
+    let files = case.facts.seen.iter().filter_map(|fact| match fact.kind {
+        FactKind::FilesAgree { files } => Some(files),
+        _ => None,
+    });
+    files.max().unwrap_or(0)
+}
+
+const FAULTS: &[Fault] = &[
+    fault("key", "{} has a different key file", sealed, key),
+    fault("port", "{} uses a different port", always, port),
+    fault(
+        "lists-itself",
+        "{} still uses a file that lists only itself",
+        always,
+        lists_itself,
+    ),
+    fault(
+        "not-listed",
+        "the others' files do not list {}",
+        several,
+        not_listed,
+    ),
+    fault(
+        "lacks-one",
+        "the file on {} omits the next node",
+        several,
+        lacks_one,
+    ),
+    fault(
+        "own-address",
+        "the file on {} has a typo in its own address",
+        always,
+        own_address,
+    ),
+];
+
+/// A key that no other machine uses.
+const OTHER_KEY: u32 = u32::MAX;
+
+const fn fault(
+    name: &'static str,
+    sentence: &'static str,
+    applies: fn(&Question) -> bool,
+    draw: fn(&mut Draft),
+) -> Fault {
+    Fault {
+        name,
+        cause: &CAUSE,
+        sentence,
+        circumstance: Circumstance::Standing,
+        victim: Victim::Fixed,
+        applies,
+        remedies: |_, _| vec![Remedy::SameFiles],
+        draw,
+    }
+}
+
+fn sealed(question: &Question) -> bool {
+    question.setup.is_sealed()
+}
+
+fn several(question: &Question) -> bool {
+    question.setup.machines.len() > 2
+}
+
+/// Starts all nodes within two seconds, in any order.
+fn start(draft: &mut Draft) {
+    for node in draft.nodes.clone() {
+        let at = draft.time(0.0, 2.0);
+        draft.start(at, &[node]);
+    }
+    draft.run_until_settled();
+}
+
+fn key(draft: &mut Draft) {
+    draft.machine(draft.victim).key = Some(OTHER_KEY);
+    start(draft);
+}
+
+fn port(draft: &mut Draft) {
+    draft.edit_file(draft.victim, |text| {
+        let port = ringwright_config::parse("", text)
+            .config
+            .totem
+            .interface
+            .mcastport;
+        conf::with_key(text, "interface", "mcastport", &(port ^ 2).to_string())
+    });
+    start(draft);
+}
+
+fn lists_itself(draft: &mut Draft) {
+    let own = draft.address(draft.victim);
+    draft.edit_file(draft.victim, |text| {
+        conf::with_nodes(text, |address| address == own)
+    });
+    start(draft);
+}
+
+fn not_listed(draft: &mut Draft) {
+    let own = draft.address(draft.victim);
+    for node in draft.others() {
+        draft.edit_file(node, |text| {
+            conf::with_nodes(text, |address| address != own)
+        });
+    }
+    start(draft);
+}
+
+fn lacks_one(draft: &mut Draft) {
+    let lacked = draft.address(draft.next());
+    draft.edit_file(draft.victim, |text| {
+        conf::with_nodes(text, |address| address != lacked)
+    });
+    start(draft);
+}
+
+fn own_address(draft: &mut Draft) {
+    let own = draft.address(draft.victim);
+    draft.edit_file(draft.victim, |text| {
+        conf::with_address(text, &own, &format!("s{own}"))
+    });
+    start(draft);
+}

@@ -1,0 +1,56 @@
+//! Reasons from the pings on the links of knet.
+
+use ringwright_trace::decode::PeerState;
+
+use super::{Assessment, Case};
+use crate::evidence::fact::{CapturePoint, FactKind};
+use crate::evidence::verdict::Reason;
+
+impl Case<'_> {
+    /// Checks for nodes that send, but don't answer each other's pings.
+    pub(crate) fn links(&self, assessment: &mut Assessment) {
+        for fact in self.seen(|kind| matches!(kind, FactKind::NoPong { .. })) {
+            let FactKind::NoPong { by, peer, gap, .. } = &fact.kind else {
+                continue;
+            };
+            let mut ends = by.iter().chain([peer]);
+            match gap.peer_state {
+                PeerState::Silent => {}
+                PeerState::OtherLink => {
+                    let conclusion = "one link is enough for a ring";
+                    assessment.silent.push(self.because(fact, conclusion));
+                }
+                _ if ends.any(|node| self.is_explained(*node)) => {
+                    let conclusion = "which the address or the port explains: see B and E";
+                    assessment.silent.push(self.because(fact, conclusion));
+                }
+                _ => {
+                    let conclusion =
+                        "the path between them is lost, or one isn't in the other's nodelist";
+                    assessment.supported.push(self.because(fact, conclusion));
+                }
+            }
+        }
+    }
+
+    /// Checks for a pause in the paused host's own capture: pings arrived, but got no answer for a while.
+    pub(crate) fn ignored(&self) -> Option<Reason> {
+        let CapturePoint::OnHost(host) = self.facts.capture_point else {
+            return None;
+        };
+        let home = self.node_of(host)?;
+        let started = self.speaks(home)?.at;
+        let ignores = |kind: &FactKind| match kind {
+            FactKind::NoPong { peer, gap, .. } => {
+                *peer == home && gap.peer_state == PeerState::Silent && gap.until.is_some()
+            }
+            _ => false,
+        };
+        let is_refused =
+            |kind: &FactKind| matches!(kind, FactKind::Refused { host: by, .. } if *by == host);
+        let fact = self.seen(ignores).find(|fact| fact.at > started)?;
+        let has_ended = self.seen(is_refused).any(|refusal| refusal.at > fact.at);
+        let conclusion = "they reached its host, but its daemon did not react";
+        (!has_ended).then(|| self.because(fact, conclusion))
+    }
+}

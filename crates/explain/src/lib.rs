@@ -1,0 +1,19 @@
+//! Why a cluster split or stopped.
+//!
+//! ```text
+//! logs and tools' output ─ logs ─────┐
+//! a capture or a journal ─ evidence ─┼─ causes ─ report
+//! corosync.conf ────────── simulate ─┘
+//! ```
+//!
+//! Each source yields what it has observed. `causes` is the one catalogue of what that may mean, and `report` shows the answers.
+
+mod answer;
+mod cause;
+mod causes;
+mod evidence;
+mod logs;
+mod report;
+mod simulate;
+
+pub use report::{ExplainArgs, Implementations, run};

@@ -1,0 +1,571 @@
+//! The state of the cluster according to all files, and its last outage.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+use ringwright_config::lint::Cluster;
+use ringwright_config::{Config, Node, Transport};
+
+use super::cache::Cache;
+use super::event::LogEvent;
+use super::host::{self, Host};
+use super::input::{Content, Entry, Input, Place};
+use super::names::drop_shared;
+use super::time::Moment;
+use super::tools::Quorum;
+
+/// Logs of one event may differ by this many seconds: each node notices it independently.
+pub(crate) const TOGETHER: f64 = 15.0;
+
+/// Links that go down at least this fraction of the logged silence before the token warning were refused: a running host refuses packets
+/// for a dead process at once. Packets to an unreachable host vanish, which knet notices later: at [`DROPPED`] of that time at most.
+const REFUSED: f64 = 0.75;
+const DROPPED: f64 = 0.67;
+
+/// A ring that lasts this many seconds is no step of one outage.
+const WHOLE_MIN: f64 = 5.0;
+
+/// Nodes that are separated from the others.
+#[derive(Clone, Debug)]
+pub(crate) struct Outage {
+    /// The smaller side.
+    pub(crate) outside: BTreeSet<u32>,
+    pub(crate) at: Option<Moment>,
+    pub(crate) place: Place,
+    /// They sent leave messages.
+    pub(crate) orderly: bool,
+    /// Nothing shows whether they did.
+    pub(crate) is_unclear: bool,
+    /// Both sides have the same size, so that the other one may be meant.
+    pub(crate) is_mutual: bool,
+    /// Nodes that were missing before, according to a log.
+    pub(crate) absent: BTreeSet<u32>,
+}
+
+/// The input of the rules.
+#[derive(Debug)]
+pub(crate) struct Case {
+    input: Input,
+    pub(crate) hosts: Vec<Host>,
+    names: BTreeMap<u32, String>,
+    /// The node of each address.
+    addresses: BTreeMap<String, u32>,
+    /// The lines of a log are truncated.
+    pub(crate) is_cut: bool,
+    /// A file sets `two_node`.
+    pub(crate) has_two_node: bool,
+    /// A file, or corosync itself, has a quorum device.
+    pub(crate) has_device: bool,
+    /// Links per node in the files; 0 without a nodelist, which was usual before corosync 3, and `None` without files.
+    links: Option<usize>,
+    /// The corosync.conf files.
+    pub(crate) files: Vec<Config>,
+    /// The nodes of the nodelist, or all that are named.
+    pub(crate) nodes: BTreeSet<u32>,
+    pub(crate) outage: Option<Outage>,
+    pub(crate) cache: Cache,
+}
+
+impl Case {
+    pub(crate) fn new(mut input: Input, cluster: &Cluster) -> Self {
+        drop_shared(&mut input);
+        let (mut names, mut addresses) = names(&input, cluster);
+        let hosts = host::hosts(&mut input, &names);
+        for host in &hosts {
+            names.extend(host.id.zip(host.name.clone()));
+            let own = host.log.iter().filter_map(|entry| match &entry.event {
+                LogEvent::OwnAddress { address, .. } => Some(address.clone()),
+                _ => None,
+            });
+            addresses.extend(
+                host.id
+                    .into_iter()
+                    .flat_map(|id| own.clone().map(move |address| (address, id))),
+            );
+        }
+        let files = cluster.files().iter();
+        let links = |node: &Node| node.ring_addrs.len().max(1);
+        let has_device = |host: &Host| host.settings.contains_key("quorum.device.model");
+        let options = files.clone().map(|file| file.config.quorum_options());
+        let mut case = Self {
+            files: files.clone().map(|file| file.config.clone()).collect(),
+            links: files
+                .map(|file| file.config.nodes.iter().map(links).max().unwrap_or(0))
+                .max(),
+            has_device: hosts.iter().any(has_device)
+                || options.clone().any(|options| options.device.is_some()),
+            is_cut: input.cut.is_some(),
+            has_two_node: options.clone().any(|options| options.two_node != 0),
+            input,
+            nodes: names.keys().copied().collect(),
+            hosts,
+            names,
+            addresses,
+            outage: None,
+            cache: Cache::default(),
+        };
+        case.nodes.extend(case.named());
+        for id in &case.nodes {
+            if let Some(address) = generated_from(*id).filter(|_| !case.names.contains_key(id)) {
+                case.names.insert(*id, address.to_string());
+                case.addresses.insert(address.to_string(), *id);
+            }
+        }
+        case.outage = case.in_logs().or_else(|| case.in_tools());
+        case
+    }
+
+    /// Returns true if a file gives nodes several links.
+    pub(crate) fn has_links(&self) -> bool {
+        self.links > Some(1)
+    }
+
+    /// Returns true if a log, a tool or a file shows that the nodes use knet.
+    pub(crate) fn uses_knet(&self) -> bool {
+        let is_knet = |event: &LogEvent| {
+            matches!(
+                event,
+                LogEvent::Link { .. } | LogEvent::NoLinks(_) | LogEvent::LongPacketsLost(_)
+            )
+        };
+        let shows = |host: &Host| {
+            host.has_event(is_knet) || host.links.iter().any(|(_, links)| links.is_knet)
+        };
+        let has_knet = |file: &Config| file.totem.transport == Transport::Knet;
+        self.hosts.iter().any(shows) || self.files.iter().any(has_knet)
+    }
+
+    /// Returns true if there are files, and none has a nodelist.
+    pub(crate) fn lacks_nodelist(&self) -> bool {
+        self.links == Some(0)
+    }
+
+    fn named(&self) -> BTreeSet<u32> {
+        let mut named: BTreeSet<u32> = self.hosts.iter().flat_map(Host::named).collect();
+        let links = self.hosts.iter().flat_map(|host| &host.links);
+        named.extend(links.flat_map(|(_, links)| links.works.keys().map(|(node, _)| *node)));
+        named.extend(self.hosts.iter().filter_map(|host| host.id));
+        named
+    }
+
+    // --- names -------------------------------------------------------------------------------------------------------------
+
+    pub(crate) fn name(&self, id: u32) -> String {
+        self.names
+            .get(&id)
+            .cloned()
+            .unwrap_or_else(|| format!("node {id}"))
+    }
+
+    /// Formats nodes as `n1, n2 and n3`.
+    pub(crate) fn list(&self, ids: impl IntoIterator<Item = u32>) -> String {
+        let mut names: Vec<String> = ids.into_iter().map(|id| self.name(id)).collect();
+        match names.pop() {
+            Some(last) if !names.is_empty() => format!("{} and {last}", names.join(", ")),
+            last => last.unwrap_or_default(),
+        }
+    }
+
+    pub(crate) fn host_name(&self, host: &Host) -> String {
+        let is_other = |other: &&Host| host.id.is_some() && other.id == host.id;
+        let id = host
+            .id
+            .filter(|_| self.hosts.iter().filter(is_other).count() == 1);
+        let name = host.name.clone().or_else(|| id.map(|id| self.name(id)));
+        name.unwrap_or_else(|| match host.log.first() {
+            Some(entry) if self.hosts.len() > 1 => {
+                format!("the host of {}", self.file(entry.place))
+            }
+            _ => "this node".to_owned(),
+        })
+    }
+
+    pub(crate) fn node_of(&self, address: &str) -> Option<u32> {
+        self.addresses.get(address).copied()
+    }
+
+    pub(crate) fn address_of(&self, node: u32) -> Option<&str> {
+        let mut all = self.addresses.iter().filter(|(_, id)| **id == node);
+        all.next().map(|(address, _)| address.as_str())
+    }
+
+    pub(crate) fn host(&self, node: u32) -> Option<&Host> {
+        self.hosts.iter().find(|host| host.id == Some(node))
+    }
+
+    /// Formats a place as `n1.log:12`.
+    pub(crate) fn cite(&self, place: Place) -> String {
+        format!("{}:{}", self.file(place), place.line)
+    }
+
+    /// Returns the file of a place: its name, or its path if others have that name.
+    fn file(&self, place: Place) -> String {
+        let path = &self.input.files[place.file];
+        let files = self.input.files.iter();
+        let same = files.filter(|other| other.file_name() == path.file_name());
+        match path.file_name().filter(|_| same.count() == 1) {
+            Some(name) => name.to_string_lossy().into_owned(),
+            None => path.display().to_string(),
+        }
+    }
+
+    /// Returns all nodes except these.
+    pub(crate) fn others(&self, nodes: &BTreeSet<u32>) -> Vec<u32> {
+        self.nodes.difference(nodes).copied().collect()
+    }
+
+    // --- the last outage -----------------------------------------------------------------------------------------------------
+
+    /// Finds the last ring that lost members, from the view of the larger side.
+    fn in_logs(&self) -> Option<Outage> {
+        let losses = self.hosts.iter().flat_map(current_losses);
+        let losses: Vec<_> = losses
+            .filter(|loss| !loss.members.is_empty() || loss.left.len() == 1)
+            .collect();
+        let at = |loss: &Loss<'_>| loss.entry.at.unwrap_or_default().0;
+        let last = losses.iter().map(at).max_by(f64::total_cmp)?;
+        let recent = losses.iter().filter(|loss| last - at(loss) <= TOGETHER);
+        let loss = recent.max_by_key(|loss| loss.members.len())?;
+        let (inside, outside) = (loss.members.len(), loss.left.len());
+        Some(Outage {
+            outside: if (1..outside).contains(&inside) {
+                loss.members.clone()
+            } else {
+                loss.left.clone()
+            },
+            at: loss.entry.at,
+            place: loss.entry.place,
+            orderly: loss.orderly,
+            is_unclear: loss.is_unclear,
+            is_mutual: inside == outside && !loss.orderly,
+            absent: self
+                .nodes
+                .iter()
+                .filter(|node| !loss.members.is_empty() && !loss.members.contains(node))
+                .filter(|node| !loss.left.contains(node))
+                .copied()
+                .collect(),
+        })
+    }
+
+    /// Finds nodes outside the largest group that tools show.
+    fn in_tools(&self) -> Option<Outage> {
+        let views = self.hosts.iter().filter_map(Host::last_quorum);
+        let views = views.filter(|(_, quorum)| self.newer(quorum).is_none());
+        // The ring of a lost node lasts until the token times out, and longer if only long packets get lost. knet's links tell earlier.
+        let has_links = |host: &Host| host.links.last().is_some_and(|(_, links)| links.is_knet);
+        let is_measured = self.hosts.iter().any(has_links);
+        let quorum = views.filter_map(|(place, quorum)| {
+            let members: BTreeSet<u32> = quorum.all()?.keys().copied().collect();
+            let is_old = is_measured && members == self.nodes;
+            (!is_old).then_some((*place, members, quorum.quorate))
+        });
+        let has_quorum = self.hosts.iter().any(|host| host.last_quorum().is_some());
+        let links = self.hosts.iter().filter_map(|host| {
+            // `-n` omits unreachable nodes, so it doesn't replace `-s`.
+            let mut outputs = host.links.iter().rev();
+            let (place, links) = outputs.find(|(_, links)| links.is_whole(&self.nodes))?;
+            // With udp and udpu, the tool shows the members of a ring, perhaps of an old one.
+            if has_quorum && !links.is_knet {
+                return None;
+            }
+            let down = links.down();
+            Some((
+                *place,
+                self.nodes.difference(&down).copied().collect(),
+                false,
+            ))
+        });
+        // Of equal groups, the last one is taken: quorumtool knows the members.
+        let all = links.chain(quorum);
+        let size =
+            |(_, members, is_quorate): &(Place, BTreeSet<u32>, bool)| (members.len(), *is_quorate);
+        let (place, members, is_quorate) = all.max_by_key(size)?;
+        let mut outside: BTreeSet<u32> = self.nodes.difference(&members).copied().collect();
+        let mut is_larger = false;
+        // A host whose output was cut off may be in a larger group.
+        let is_hidden = |host: &&Host| {
+            host.last_quorum()
+                .is_some_and(|(_, quorum)| quorum.all().is_none())
+        };
+        let mut hidden = self.hosts.iter().filter(is_hidden);
+        if let Some(host) =
+            hidden.find(|host| host.id.is_none_or(|id| !members.contains(&id)) && !is_quorate)
+        {
+            let (_, quorum) = host.last_quorum()?;
+            if quorum.count? > members.len() {
+                outside.clone_from(&members);
+                is_larger = true;
+            }
+        }
+        if outside.len() > members.len() {
+            outside = members;
+        }
+        let is_mutual = outside.len() * 2 == self.nodes.len() && !is_larger;
+        let outage = Outage {
+            outside,
+            at: None,
+            place,
+            orderly: false,
+            is_unclear: true,
+            is_mutual,
+            absent: BTreeSet::new(),
+        };
+        (!outage.outside.is_empty()).then_some(outage)
+    }
+
+    /// Returns a member's output with a newer ring that lacks the node: this one is older, or the node receives nothing any more.
+    pub(crate) fn newer(&self, quorum: &Quorum) -> Option<&Quorum> {
+        let others = self.hosts.iter().filter_map(Host::last_quorum);
+        let mut newer = others
+            .map(|(_, other)| other)
+            .filter(|other| other.ring > quorum.ring && quorum.ring.is_some());
+        newer.find(|other| {
+            let is_member = other
+                .node
+                .is_some_and(|node| quorum.members.contains_key(&node));
+            let node = quorum.node.filter(|_| is_member);
+            node.zip(other.all())
+                .is_some_and(|(node, members)| !members.contains_key(&node))
+        })
+    }
+
+    /// Returns true if all nodes are in one ring again, according to the latest output.
+    pub(crate) fn is_healed(&self) -> bool {
+        let mut shown = self.hosts.iter().filter_map(Host::members).peekable();
+        shown.peek().is_some() && shown.all(|members: BTreeSet<u32>| members == self.nodes)
+    }
+
+    /// Returns true if this was shortly before the outage, or the time of either is unknown.
+    pub(crate) fn is_recent(&self, at: Option<Moment>, seconds: f64) -> bool {
+        let outage = self.outage.as_ref().and_then(|outage| outage.at);
+        match (at, outage) {
+            (Some(at), Some(outage)) => (-TOGETHER..=seconds).contains(&outage.since(at)),
+            _ => true,
+        }
+    }
+
+    /// Returns true if all nodes were in one ring between this and the outage, which therefore has another cause.
+    pub(crate) fn is_over(&self, at: Option<Moment>) -> bool {
+        let Some((at, lost)) = at.zip(self.outage.as_ref().and_then(|outage| outage.at)) else {
+            return false;
+        };
+        let is_whole =
+            |event: &LogEvent| matches!(event, LogEvent::Members(all) if *all == self.nodes);
+        let rings = self.hosts.iter().flat_map(|host| host.entries(is_whole));
+        rings
+            .filter_map(|ring| ring.at)
+            .any(|ring| ring >= at && lost.since(ring) >= WHOLE_MIN)
+    }
+
+    /// Returns when another node first noticed, before the outage, that a link to this one was down.
+    pub(crate) fn first_down(&self, node: u32) -> Option<Moment> {
+        let others = self.hosts.iter().filter(|host| host.id != Some(node));
+        let is_down = move |event: &LogEvent| matches!(event, LogEvent::Link { node: peer, up: false, .. } if *peer == node);
+        let all = others.flat_map(|host| host.entries(is_down));
+        let recent = all.filter(|entry| self.is_recent(entry.at, 20.0));
+        recent
+            .filter_map(|entry| entry.at)
+            .min_by(|one, other| one.0.total_cmp(&other.0))
+    }
+
+    /// Returns whether the host of a lost node refused packets of another node, as a running host without the daemon does;
+    /// `None` if no log shows when its links went down.
+    pub(crate) fn refuses(&self, node: u32) -> Option<(bool, Place)> {
+        let others = self.hosts.iter().filter(|host| host.id != Some(node));
+        let mut found: Option<(bool, Place)> = None;
+        for host in others {
+            let mut down = None;
+            for entry in &host.log {
+                match &entry.event {
+                    LogEvent::Link {
+                        node: peer,
+                        up: false,
+                        ..
+                    } if *peer == node => down = Some(entry),
+                    LogEvent::Link {
+                        node: peer,
+                        up: true,
+                        ..
+                    } if *peer == node => down = None,
+                    LogEvent::NoToken(silence) if self.is_recent(entry.at, 20.0) => {
+                        let Some((entry, from, to)) =
+                            down.and_then(|down| Some((down, down.at?, entry.at?)))
+                        else {
+                            continue;
+                        };
+                        let is_refused = is_refused(from, to, *silence);
+                        if found.is_none_or(|(known, _)| is_refused && !known) {
+                            found = Some((is_refused, entry.place));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+        }
+        found
+    }
+}
+
+/// Returns true if a link went down so long before the warning about this silence that packets were refused.
+fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
+    let gap = warned.since(down) * 1000.0;
+    // Times without fractions may be almost a second closer than they look.
+    if down.0.fract() == 0.0 && warned.0.fract() == 0.0 {
+        gap - 1000.0 >= silence * DROPPED
+    } else {
+        gap >= silence * REFUSED
+    }
+}
+
+/// Returns the address from which corosync derived an id, as it does without a nodelist.
+fn generated_from(id: u32) -> Option<Ipv4Addr> {
+    // The highest bit may have been cleared; 1.x on x86 takes the bytes in the other order.
+    let addresses =
+        [id, id | 1 << 31, id.swap_bytes(), id.swap_bytes() | 1 << 31].map(Ipv4Addr::from);
+    addresses
+        .into_iter()
+        .find(Ipv4Addr::is_private)
+        .filter(|_| id > 0xff_ffff)
+}
+
+/// Returns the names of nodes, and the node of each address, from files and tools.
+fn names(input: &Input, cluster: &Cluster) -> (BTreeMap<u32, String>, BTreeMap<String, u32>) {
+    let (mut names, mut addresses) = (BTreeMap::new(), BTreeMap::new());
+    for node in cluster.files().iter().flat_map(|file| &file.config.nodes) {
+        let Some(id) = node.id.map(|id| id.0) else {
+            continue;
+        };
+        names.extend(node.name.clone().map(|name| (id, name)));
+        let own = node.ring_addrs.values();
+        addresses.extend(own.map(|address| (address.clone(), id)));
+    }
+    for piece in &input.pieces {
+        match &piece.content {
+            Content::Quorum(quorum) => {
+                for (id, name) in quorum.all().into_iter().flatten() {
+                    names.entry(*id).or_insert_with(|| name.clone());
+                }
+                // A prompt has the host's own name; the tool may show an address.
+                let own = quorum.node.zip(piece.host.clone());
+                names.extend(own);
+            }
+            Content::Links(links) => {
+                names.extend(links.node.zip(piece.host.clone()));
+                addresses.extend(links.addresses.clone());
+            }
+            Content::Settings(settings) => nodelist(settings, &mut names, &mut addresses),
+            _ => {}
+        }
+    }
+    (names, addresses)
+}
+
+/// Takes names and addresses from the nodelist that `corosync-cmapctl` prints.
+fn nodelist(
+    settings: &BTreeMap<String, String>,
+    names: &mut BTreeMap<u32, String>,
+    addresses: &mut BTreeMap<String, u32>,
+) {
+    for (key, id) in settings {
+        let Some(entry) = key
+            .strip_prefix("nodelist.node.")
+            .and_then(|rest| rest.strip_suffix(".nodeid"))
+        else {
+            continue;
+        };
+        let Ok(id) = id.parse() else { continue };
+        let value = |name: &str| settings.get(&format!("nodelist.node.{entry}.{name}"));
+        names.extend(value("name").map(|name| (id, name.clone())));
+        addresses.extend(value("ring0_addr").map(|address| (address.clone(), id)));
+    }
+}
+
+/// A ring that has lost members.
+pub(crate) struct Loss<'a> {
+    pub(crate) entry: &'a Entry,
+    pub(crate) members: BTreeSet<u32>,
+    pub(crate) left: BTreeSet<u32>,
+    pub(crate) orderly: bool,
+    /// The log is an excerpt without the messages that would show whether they left in order.
+    pub(crate) is_unclear: bool,
+    /// They rejoined in this ring.
+    pub(crate) are_back: bool,
+}
+
+/// Returns all rings of a host that lost members.
+pub(crate) fn losses(host: &Host) -> Vec<Loss<'_>> {
+    let mut losses: Vec<Loss<'_>> = Vec::new();
+    let mut members = BTreeSet::new();
+    let mut token_lost = false;
+    let lists_members = host.has_event(|event| matches!(event, LogEvent::Members(_)));
+    let is_excerpt = !host.has_event(shows_departures);
+    for entry in &host.log {
+        match &entry.event {
+            LogEvent::Members(now) => {
+                members.clone_from(now);
+                // Before 3.1 the members come after the ring.
+                if let Some(last) = losses.last_mut().filter(|last| last.members.is_empty()) {
+                    last.members.clone_from(now);
+                }
+            }
+            LogEvent::NoToken(_) | LogEvent::TokenLost => token_lost = true,
+            LogEvent::Vanished(nodes) => {
+                let is_it =
+                    |last: &&mut Loss<'_>| nodes.is_empty() || !last.left.is_disjoint(nodes);
+                if let Some(last) = losses.last_mut().filter(is_it) {
+                    last.orderly = false;
+                }
+            }
+            LogEvent::Ring { joined, left, .. } => {
+                if !lists_members {
+                    members.extend(joined);
+                    members.extend(entry.event.representative().or(host.id));
+                }
+                if !left.is_empty() {
+                    let is_orderly = !token_lost && joined.is_disjoint(left);
+                    losses.push(Loss {
+                        entry,
+                        members: members.difference(left).copied().collect(),
+                        left: left.clone(),
+                        orderly: is_orderly && !is_excerpt,
+                        is_unclear: is_orderly && is_excerpt,
+                        are_back: left.is_subset(joined),
+                    });
+                }
+                if !lists_members {
+                    members.retain(|node| !left.contains(node) || joined.contains(node));
+                }
+                token_lost = false;
+            }
+            _ => {}
+        }
+    }
+    losses
+}
+
+/// Returns the losses of a host without the stops before its last failure: they don't explain it.
+fn current_losses(host: &Host) -> Vec<Loss<'_>> {
+    let mut all = losses(host);
+    let failure = all
+        .iter()
+        .rposition(|loss| !loss.orderly && !loss.is_unclear && !loss.are_back);
+    let mut index = 0;
+    all.retain(|loss| {
+        index += 1;
+        !loss.orderly || failure.is_none_or(|failure| index > failure)
+    });
+    all
+}
+
+/// Returns true for messages beside which a log would also say that a node left without a leave message.
+fn shows_departures(event: &LogEvent) -> bool {
+    !matches!(
+        event,
+        LogEvent::Ring { .. }
+            | LogEvent::Members(_)
+            | LogEvent::Quorate(_)
+            | LogEvent::Link { .. }
+            | LogEvent::NoLinks(_)
+    )
+}

@@ -1,0 +1,328 @@
+//! Hosts, each with its log and the output of its tools.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use super::event::LogEvent;
+use super::input::{Content, Entry, Input, Piece, Place};
+use super::merge;
+use super::names::drop_shared;
+use super::signs::{id_in_log, own_id, own_part};
+use super::time::Moment;
+use super::tools::{Daemon, Links, Quorum, Resources};
+
+/// A host and its files.
+#[derive(Debug, Default)]
+pub(crate) struct Host {
+    pub(crate) name: Option<String>,
+    /// The node's id, if the output or the log shows it.
+    pub(crate) id: Option<u32>,
+    pub(crate) log: Vec<Entry>,
+    /// The outputs of each tool, the last one last.
+    pub(crate) quorum: Vec<(Place, Quorum)>,
+    pub(crate) links: Vec<(Place, Links)>,
+    pub(crate) resources: Vec<(Place, Resources)>,
+    pub(crate) settings: BTreeMap<String, String>,
+    pub(crate) hardware: BTreeSet<String>,
+    /// The host's neighbour table: hardware addresses by IP address.
+    pub(crate) neighbours: BTreeMap<String, (String, Place)>,
+    /// A tool found no corosync.
+    pub(crate) no_daemon: Option<Place>,
+    /// A tool found no Pacemaker.
+    pub(crate) no_pacemaker: Option<Place>,
+}
+
+impl Host {
+    fn take(&mut self, piece: Piece) {
+        let place = piece.place;
+        match piece.content {
+            Content::Log(entries) => self.log.extend(entries),
+            Content::Quorum(quorum) => {
+                self.id = self.id.or(quorum.node);
+                self.quorum.push((place, quorum));
+            }
+            Content::Links(links) => {
+                self.id = self.id.or(links.node);
+                // `-s` says more.
+                if !links.is_empty() || self.links.is_empty() {
+                    self.links.push((place, links));
+                }
+            }
+            Content::Resources(resources) => self.resources.push((place, resources)),
+            Content::Settings(settings) => self.settings.extend(settings),
+            Content::Hardware { own, others } => {
+                self.hardware.extend(own);
+                self.neighbours
+                    .extend(others.into_iter().map(|(ip, mac)| (ip, (mac, place))));
+            }
+            Content::Missing(Daemon::Corosync) => self.no_daemon = Some(place),
+            Content::Missing(Daemon::Pacemaker) => self.no_pacemaker = Some(place),
+        }
+    }
+
+    /// Merges the data of the same host under another name.
+    fn merge(&mut self, mut other: Self) {
+        self.name = self.name.take().or(other.name);
+        self.id = self.id.or(other.id);
+        self.log.append(&mut other.log);
+        self.quorum.append(&mut other.quorum);
+        self.links.append(&mut other.links);
+        self.resources.append(&mut other.resources);
+        self.settings.append(&mut other.settings);
+        self.hardware.append(&mut other.hardware);
+        self.neighbours.append(&mut other.neighbours);
+        self.no_daemon = self.no_daemon.or(other.no_daemon);
+        self.no_pacemaker = self.no_pacemaker.or(other.no_pacemaker);
+    }
+
+    /// Sorts everything by time, because a log may be split into several files, and outputs may be from before and after a fault.
+    fn sort(&mut self) {
+        let at = |at: Option<Moment>| at.unwrap_or_default().0;
+        if self.log.iter().all(|entry| entry.at.is_some()) {
+            self.log = merge::united(std::mem::take(&mut self.log));
+            // The journal may hold each message twice. Only requests for lost messages are often repeated at once.
+            self.log.dedup_by(|one, other| {
+                let is_request = matches!(one.event, LogEvent::Retransmits(_));
+                !is_request && one.event == other.event && at(one.at) - at(other.at) < 0.001
+            });
+        }
+        self.quorum
+            .sort_by(|(_, one), (_, other)| at(one.at).total_cmp(&at(other.at)));
+    }
+
+    /// Sets the host's clock forward by some seconds.
+    fn shift(&mut self, seconds: f64) {
+        merge::shift(&mut self.log, seconds);
+        for at in self
+            .quorum
+            .iter_mut()
+            .filter_map(|(_, quorum)| quorum.at.as_mut())
+        {
+            at.0 += seconds;
+        }
+    }
+
+    /// Returns true if the logs give different addresses: two nodes may be misconfigured with one id.
+    fn is_elsewhere(&self, other: &Self) -> bool {
+        let address = |host: &Self| {
+            host.log.iter().rev().find_map(|entry| match &entry.event {
+                LogEvent::OwnAddress {
+                    link: 0, address, ..
+                } => Some(address.clone()),
+                _ => None,
+            })
+        };
+        address(self)
+            .zip(address(other))
+            .is_some_and(|(one, two)| one != two)
+    }
+
+    /// Returns the nodes that the log names.
+    pub(crate) fn named(&self) -> BTreeSet<u32> {
+        let mut named = BTreeSet::new();
+        for entry in &self.log {
+            named.extend(entry.event.representative());
+            match &entry.event {
+                LogEvent::Members(nodes) => named.extend(nodes),
+                LogEvent::Ring { joined, left, .. } => named.extend(joined.iter().chain(left)),
+                LogEvent::NoLinks(node) => {
+                    named.insert(*node);
+                }
+                _ => {}
+            }
+        }
+        named
+    }
+
+    /// Returns the last output of quorumtool, unless corosync has ended since.
+    pub(crate) fn last_quorum(&self) -> Option<&(Place, Quorum)> {
+        self.quorum.last().filter(|_| self.no_daemon.is_none())
+    }
+
+    /// Returns the members of the last ring, according to quorumtool or else the log.
+    pub(crate) fn members(&self) -> Option<BTreeSet<u32>> {
+        match self.last_quorum() {
+            Some((_, quorum)) => Some(quorum.all()?.keys().copied().collect()),
+            None => self.log.iter().rev().find_map(|entry| match &entry.event {
+                LogEvent::Members(members) => Some(members.clone()),
+                _ => None,
+            }),
+        }
+    }
+
+    /// Returns the entries of the log that `is` accepts.
+    pub(crate) fn entries<'a>(
+        &'a self,
+        is: impl Fn(&LogEvent) -> bool + 'a,
+    ) -> impl DoubleEndedIterator<Item = &'a Entry> {
+        self.log.iter().filter(move |entry| is(&entry.event))
+    }
+
+    /// Returns true if the log has an entry that `is` accepts.
+    pub(crate) fn has_event(&self, is: impl Fn(&LogEvent) -> bool) -> bool {
+        self.log.iter().any(|entry| is(&entry.event))
+    }
+}
+
+/// Sorts the pieces by host.
+pub(crate) fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
+    let mut known: BTreeSet<String> = names.values().cloned().collect();
+    known.extend(input.pieces.iter().filter_map(|piece| piece.host.clone()));
+    let unnamed = input
+        .pieces
+        .iter()
+        .filter(|piece| host_name(piece, names).is_none());
+    let unnamed: BTreeSet<usize> = unnamed.map(|piece| piece.place.file).collect();
+    for piece in &mut input.pieces {
+        if host_name(piece, names).is_none() {
+            piece.host = of_path(&input.files[piece.place.file], &known, unnamed.len() > 1);
+        }
+    }
+    // A directory may hold the files of several hosts.
+    drop_shared(input);
+    let mut hosts: BTreeMap<String, Host> = BTreeMap::new();
+    for piece in std::mem::take(&mut input.pieces) {
+        let name = host_name(&piece, names);
+        let key = match (&name, own_id(&piece)) {
+            (Some(name), _) => name.clone(),
+            (None, Some(id)) => format!("/node {id}"),
+            (None, None) => format!("/{}", piece.place.file),
+        };
+        let host = hosts.entry(key).or_default();
+        host.name = host.name.take().or(name);
+        host.take(piece);
+    }
+    let mut merged: Vec<Host> = Vec::new();
+    for mut host in hosts.into_values() {
+        host.sort();
+        // Pacemaker may be missing because corosync is.
+        if host.quorum.is_empty() && host.links.is_empty() {
+            host.no_daemon = host.no_daemon.or(host.no_pacemaker);
+        }
+        host.id = host.id.or_else(|| id_in_log(&host.log));
+        let same = merged
+            .iter_mut()
+            .find(|other| host.id.is_some() && other.id == host.id && !other.is_elsewhere(&host));
+        match same {
+            Some(other) => {
+                other.merge(host);
+                other.sort();
+            }
+            None => merged.push(host),
+        }
+    }
+    // If one host and one node are left over, they belong together.
+    let ids: BTreeSet<u32> = merged.iter().filter_map(|host| host.id).collect();
+    let mut all: BTreeSet<u32> = names.keys().copied().collect();
+    all.extend(merged.iter().flat_map(Host::named));
+    let mut left = all.iter().filter(|id| !ids.contains(id));
+    let mut nameless = merged.iter_mut().filter(|host| host.id.is_none());
+    if let (Some(host), None, Some(id), None) =
+        (nameless.next(), nameless.next(), left.next(), left.next())
+        && !host.has_event(|event| is_peer(event, *id))
+    {
+        host.id = Some(*id);
+    }
+    align(&mut merged);
+    merged
+}
+
+/// Corrects clocks and time zones that differ between hosts.
+fn align(hosts: &mut [Host]) {
+    let mut known = merge::Rings::default();
+    let mut left: Vec<&mut Host> = hosts.iter_mut().collect();
+    while !left.is_empty() {
+        let mut hosts = left.iter().enumerate();
+        let next = hosts.find_map(|(index, host)| Some((index, known.offset(&host.log)?)));
+        let (index, offset) = next.unwrap_or((0, 0.0));
+        let host = left.remove(index);
+        host.shift(offset);
+        known.add(&host.log);
+    }
+}
+
+/// Returns true if a message names a node as another one than that of the log.
+fn is_peer(event: &LogEvent, id: u32) -> bool {
+    matches!(event, LogEvent::Link { node, .. } | LogEvent::NoLinks(node) if *node == id)
+}
+
+/// Returns the host's name according to the piece itself.
+fn host_name(piece: &Piece, names: &BTreeMap<u32, String>) -> Option<String> {
+    let of_id = || names.get(&own_id(piece)?).cloned();
+    piece.host.clone().or_else(of_id)
+}
+
+/// Returns the host that a path names: `n1.log`, `n1-qdevice.log`, `crm_report/n1/corosync.log`.
+pub(crate) fn of_path(
+    path: &Path,
+    known: &BTreeSet<String>,
+    is_one_of_several: bool,
+) -> Option<String> {
+    let parts: Vec<&str> = path.iter().rev().filter_map(|part| part.to_str()).collect();
+    let is_it = |part: &str, name: &str| {
+        let words = part.match_indices(name);
+        let is_end = |c: Option<char>| c.is_none_or(|c| !c.is_alphanumeric());
+        words.into_iter().any(|(from, _)| {
+            is_end(part[..from].chars().next_back())
+                && is_end(part[from + name.len()..].chars().next())
+        })
+    };
+    for part in &parts {
+        let mut such: Vec<&String> = known.iter().filter(|name| is_it(part, name)).collect();
+        such.sort_by_key(|name| name.len());
+        if let Some(name) = such.pop() {
+            return Some(name.clone());
+        }
+    }
+    let own = own_part(path).filter(|_| is_one_of_several);
+    own.map(|(_, stem)| stem.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn path_contains_host_name() {
+        let known = BTreeSet::from(["n1".to_owned(), "n10".to_owned()]);
+        for (path, host) in [
+            ("n1.log", Some("n1")),
+            ("logs/n10-qdevice.log", Some("n10")),
+            ("report.tar.gz/crm_report/n1/corosync.log", Some("n1")),
+            ("sosreport-n1-2026/var/log/cluster/corosync.log", Some("n1")),
+            ("other.log", None),
+        ] {
+            assert_eq!(
+                of_path(Path::new(path), &known, false).as_deref(),
+                host,
+                "{path}"
+            );
+        }
+        let several = of_path(Path::new("a/db2/corosync.log"), &BTreeSet::new(), true);
+        assert_eq!(several.as_deref(), Some("db2"));
+        let tool = of_path(Path::new("outage/db2-cfgtool.txt"), &BTreeSet::new(), true);
+        assert_eq!(tool.as_deref(), Some("db2"));
+    }
+
+    #[test]
+    fn log_reveals_id_of_its_node() {
+        let entry = |event| Entry {
+            at: None,
+            place: Place { file: 0, line: 1 },
+            event,
+        };
+        let of = |events: Vec<LogEvent>| {
+            let log: Vec<Entry> = events.into_iter().map(entry).collect();
+            id_in_log(&log)
+        };
+        let all = || LogEvent::Members([1, 2, 3].into());
+        assert_eq!(of(vec![all(), LogEvent::Members([2].into())]), Some(2));
+        let ring = LogEvent::Ring {
+            id: String::new(),
+            joined: [2, 3].into(),
+            left: BTreeSet::new(),
+        };
+        assert_eq!(of(vec![ring.clone(), all()]), Some(1));
+        assert_eq!(of(vec![all()]), None);
+    }
+}

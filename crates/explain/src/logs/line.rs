@@ -1,0 +1,187 @@
+//! Lines of logs, as corosync, syslog, the journal and Pacemaker write them.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::time::Moment;
+
+/// Prefix of a corosync message, its subsystem, and the message without its place in the source.
+static COROSYNC: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(concat!(
+        r"^(.*?)\[(?:MAIN|SERV|TOTEM|KNET|QUORUM|VOTEQ|CFG|CMAP|SYNC|SYNCV2|CPG|QB|WD|MON|CONFDB|TIMER|IPC|pcmk) *\] ?",
+        r"(?:\w+\.c:\d+ )?(.*)$"
+    ))
+    .expect("a valid expression")
+});
+
+/// `host program[pid]: message`.
+static SYSLOG: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(\S+) ([\w./@-]+?)(?:\[\d+\])?: +(.*)$").expect("a valid expression")
+});
+
+/// Pacemaker's detailed log: `host program [pid] (function) level: message`, before 2.0 `[pid] host program: level: function: message`.
+static PACEMAKER: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:\[\d+\] )?(\S+) +([a-z][\w-]+):? *(?:\[\d+\])?(?: \([^)]*\))?\s+(\w+: .*)$")
+        .expect("a valid expression")
+});
+
+/// Lines of ringwright's daemon, with or without the prefix of syslog.
+static RINGWRIGHT: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:(\S+) ringwright\w*(?:\[\d+\])?: +)?(?:\S+ +\d+ [\d:.]+ +)? *(ERROR|WARN|INFO|DEBUG) +(.*)$")
+        .expect("a valid expression")
+});
+
+/// Errors of corosync about its file, before its log is open.
+pub(crate) static REFUSED: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"^(?:parser error: |parse error in config: |Can't read file \S*corosync\.conf)")
+        .expect("a valid expression")
+});
+
+const LEVELS: [&str; 9] = [
+    "emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace",
+];
+
+/// A line of a log.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Line<'a> {
+    pub(crate) at: Option<Moment>,
+    /// The host's name, if the line has it.
+    pub(crate) host: Option<&'a str>,
+    /// `corosync`, `kernel`, `pacemaker-fenced`; empty if the line names none.
+    pub(crate) program: &'a str,
+    /// The message alone.
+    pub(crate) text: &'a str,
+    /// The level is error or above.
+    pub(crate) is_error: bool,
+    /// A message of corosync's main program without a level, as in syslog.
+    pub(crate) is_plain: bool,
+}
+
+impl<'a> Line<'a> {
+    pub(crate) fn parse(line: &'a str) -> Self {
+        let (at, rest) = match Moment::parse(line) {
+            Some((at, rest)) => (Some(at), rest),
+            None => (None, line),
+        };
+        let mut parsed = Self {
+            at,
+            host: None,
+            program: "",
+            text: rest.trim_end(),
+            is_error: false,
+            is_plain: false,
+        };
+        if let Some(found) = RINGWRIGHT.captures(rest) {
+            parsed.host = found.get(1).map(|host| host.as_str());
+            parsed.program = "ringwrightd";
+            parsed.text = found.get(3).map_or("", |text| text.as_str()).trim_end();
+            parsed.is_error = &found[2] == "ERROR";
+        } else if let Some(found) = COROSYNC.captures(rest) {
+            parsed.program = "corosync";
+            parsed.text = found.get(2).map_or("", |text| text.as_str()).trim_end();
+            let head = found.get(1).map_or("", |head| head.as_str());
+            parsed.is_plain = rest[head.len()..].starts_with("[MAIN");
+            parsed.head(head);
+        } else if REFUSED.is_match(rest) {
+            // On standard error.
+            parsed.program = "corosync";
+        } else if at.is_some()
+            && let Some(found) = SYSLOG.captures(rest).or_else(|| PACEMAKER.captures(rest))
+        {
+            let group = |index| found.get(index).map_or("", |group| group.as_str());
+            (parsed.host, parsed.program) = (Some(group(1)), group(2));
+            parsed.text = group(3).trim();
+        }
+        parsed
+    }
+
+    /// Parses the host and the level from the prefix of a corosync message.
+    fn head(&mut self, head: &'a str) {
+        for word in head.split_whitespace() {
+            let word = word.trim_end_matches(':');
+            if let Some(level) = LEVELS.iter().position(|level| *level == word) {
+                self.is_error = level <= 3;
+                self.is_plain = false;
+            } else if !word.starts_with('[') && !word.starts_with("corosync") {
+                self.host = Some(word);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn corosync_lines_are_parsed_from_all_log_formats() {
+        for (line, host) in [
+            (
+                "Dec 20 08:07:56.085 [12571] n1 corosync notice  [TOTEM ] Retransmit List: 1",
+                Some("n1"),
+            ),
+            (
+                "Dec 20 08:07:56.085 notice  [TOTEM ] Retransmit List: 1",
+                None,
+            ),
+            (
+                "Dec 20 08:07:56 n1 corosync[12571]:   [TOTEM ] Retransmit List: 1",
+                Some("n1"),
+            ),
+            (
+                "2026-12-20T08:07:56.085+01:00 n1 corosync[12571]:   [TOTEM ] Retransmit List: 1",
+                Some("n1"),
+            ),
+            (
+                "Jun 10 08:07:56 corosync [TOTEM ] totemsrp.c:2121 Retransmit List: 1",
+                None,
+            ),
+            ("notice  [TOTEM ] Retransmit List: 1", None),
+        ] {
+            let parsed = Line::parse(line);
+            assert_eq!(parsed.text, "Retransmit List: 1", "{line}");
+            assert_eq!((parsed.host, parsed.program), (host, "corosync"), "{line}");
+        }
+        assert!(Line::parse("Dec 20 08:07:56 error   [CMAP  ] x").is_error);
+    }
+
+    #[test]
+    fn other_programs_are_recognised() {
+        for (line, program, text) in [
+            (
+                "Dec 21 09:21:32.244  WARN left[1]: 2",
+                "ringwrightd",
+                "left[1]: 2",
+            ),
+            (
+                "Dec 21 09:21:32 n3 ringwrightd[77]: Dec 21 09:21:32.244  INFO start",
+                "ringwrightd",
+                "start",
+            ),
+            (
+                "Dec 20 08:07:56 n1 kernel: Out of memory",
+                "kernel",
+                "Out of memory",
+            ),
+            (
+                "Dec 20 08:07:56 n1 pacemaker-fenced  [9] (remote_op_done) \tnotice: Operation",
+                "pacemaker-fenced",
+                "notice: Operation",
+            ),
+            (
+                "Dec 20 08:07:56 [9] n1 stonith-ng:   notice: remote_op_done: Operation",
+                "stonith-ng",
+                "notice: remote_op_done: Operation",
+            ),
+            (
+                "Dec 20 08:05:40 error   Connect timeout",
+                "",
+                "error   Connect timeout",
+            ),
+        ] {
+            let parsed = Line::parse(line);
+            assert_eq!((parsed.program, parsed.text), (program, text), "{line}");
+        }
+    }
+}

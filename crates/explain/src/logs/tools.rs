@@ -1,0 +1,454 @@
+//! Output of the operator's tools: `corosync-quorumtool`, `-cfgtool` and `-cmapctl`, `pvecm status`, `crm_mon`, `pcs status`, `ip neigh`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
+
+use regex::Regex;
+
+use super::time::Moment;
+
+/// A daemon that tools connect to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Daemon {
+    Corosync,
+    /// It runs only where corosync does.
+    Pacemaker,
+}
+
+/// Messages of tools whose daemon doesn't run on their host.
+const NO_DAEMON: [(&str, Daemon); 7] = [
+    ("Cannot initialize CMAP service", Daemon::Corosync),
+    (
+        "Could not initialize corosync configuration API error 2",
+        Daemon::Corosync,
+    ),
+    ("Cannot initialise CFG service", Daemon::Corosync),
+    ("Cannot initialize QUORUM service", Daemon::Corosync),
+    ("API. Error CS_ERR_LIBRARY", Daemon::Corosync),
+    (
+        "cluster is not currently running on this node",
+        Daemon::Pacemaker,
+    ),
+    ("Connection to cluster failed: ", Daemon::Pacemaker),
+];
+
+/// Returns the daemon that a tool could not find, according to this line.
+pub(crate) fn missing_daemon(line: &str) -> Option<Daemon> {
+    let mut all = NO_DAEMON.iter();
+    let (_, daemon) = all.find(|(text, _)| line.contains(text))?;
+    Some(*daemon)
+}
+
+/// Returns true if a tool could not connect to corosync for lack of space in /dev/shm.
+pub(crate) fn lacks_space(line: &str) -> bool {
+    static NO_SPACE: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r"API\.? [Ee]rror (?:15\b|CS_ERR_NO_SPACE)"));
+    NO_SPACE.is_match(line)
+}
+
+/// Compiles a constant expression.
+pub(crate) fn pattern(text: &str) -> Regex {
+    Regex::new(text).expect("a valid expression")
+}
+
+/// Parses a node id; `pvecm status` prints them in hexadecimal.
+fn node_id(text: &str) -> Option<u32> {
+    match text.strip_prefix("0x") {
+        Some(hex) => u32::from_str_radix(hex, 16).ok(),
+        None => text.parse().ok(),
+    }
+}
+
+/// The output of `corosync-quorumtool -s` or `pvecm status`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Quorum {
+    pub(crate) at: Option<Moment>,
+    /// The node on which it ran.
+    pub(crate) node: Option<u32>,
+    pub(crate) name: Option<String>,
+    /// Sequence number of the ring: it only grows. Printed in decimal or hexadecimal, and only compared.
+    pub(crate) ring: Option<u64>,
+    /// Number of ring members, printed before the list.
+    pub(crate) count: Option<usize>,
+    pub(crate) quorate: bool,
+    pub(crate) expected: u32,
+    pub(crate) total: u32,
+    pub(crate) needed: u32,
+    /// `None` if the output was cut off before them.
+    pub(crate) flags: Option<Vec<String>>,
+    pub(crate) members: BTreeMap<u32, String>,
+    /// The quorum device, if one is configured: its current and its maximum votes.
+    pub(crate) device: Option<(u32, u32)>,
+    /// The device's daemon on this node no longer reports to corosync.
+    pub(crate) is_device_dead: bool,
+}
+
+impl Quorum {
+    pub(crate) fn is_start(line: &str) -> bool {
+        matches!(line.trim(), "Quorum information" | "Cluster information")
+    }
+
+    pub(crate) fn read(&mut self, line: &str) {
+        static MEMBER: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^\s*(0x[0-9a-f]+|\d+)\s+(\d+)\s+(?:(?:NR|N?[AV](?:,[A-Z]+)*)\s+)?([^\s(]\S*)(?: \((.*)\))?$",
+            )
+        });
+        let Some((key, value)) = line
+            .split_once(':')
+            .filter(|(key, _)| !key.starts_with(' '))
+        else {
+            if let Some(found) = MEMBER.captures(line.trim_end()) {
+                let (id, votes) = (node_id(&found[1]), found[2].parse().unwrap_or(0));
+                let note = found.get(4).map_or("", |note| note.as_str());
+                match (id, &found[3]) {
+                    (Some(0), "Qdevice") => {
+                        let most = note.trim_start_matches("votes ").parse();
+                        self.device = Some((votes, most.unwrap_or(votes)));
+                    }
+                    (Some(id), name) => {
+                        self.members.insert(id, name.to_owned());
+                        if note == "local" {
+                            self.is_device_dead = line.contains(" NA,");
+                            (self.node, self.name) = (Some(id), Some(name.to_owned()));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+            return;
+        };
+        let value = value.trim();
+        let number = || {
+            value
+                .split_whitespace()
+                .next()
+                .and_then(|word| word.parse().ok())
+        };
+        match key.trim() {
+            "Date" => self.at = Moment::parse(value).map(|(at, _)| at),
+            "Node ID" => self.node = node_id(value),
+            "Ring ID" => {
+                let number = value.rsplit(['.', '/']).next();
+                self.ring = number.and_then(|number| u64::from_str_radix(number, 16).ok());
+            }
+            "Quorate" => self.quorate = value == "Yes",
+            "Expected votes" => self.expected = number().unwrap_or(0),
+            "Total votes" => self.total = number().unwrap_or(0),
+            "Quorum" => self.needed = number().unwrap_or(0),
+            "Nodes" => self.count = number().map(|count| count as usize),
+            "Flags" => {
+                self.flags = Some(value.split_whitespace().map(str::to_owned).collect());
+                self.quorate |= self.has("Quorate");
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn has(&self, flag: &str) -> bool {
+        self.flags.iter().flatten().any(|known| known == flag)
+    }
+
+    /// Returns true if the flags are known, and this one is not among them.
+    pub(crate) fn lacks(&self, flag: &str) -> bool {
+        self.flags.is_some() && !self.has(flag)
+    }
+
+    /// Returns the members, unless the list was cut off.
+    pub(crate) fn all(&self) -> Option<&BTreeMap<u32, String>> {
+        let is_whole =
+            !self.members.is_empty() && self.count.is_none_or(|count| count <= self.members.len());
+        is_whole.then_some(&self.members)
+    }
+}
+
+/// The output of `corosync-cfgtool -s` or `-n`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Links {
+    pub(crate) node: Option<u32>,
+    /// True for each link to another node that works.
+    pub(crate) works: BTreeMap<(u32, u8), bool>,
+    /// Configured addresses of the nodes.
+    pub(crate) addresses: BTreeMap<String, u32>,
+    /// With udp and udpu, corosync prints the address of any node as its own.
+    pub(crate) is_knet: bool,
+    /// True if the output includes the node itself; otherwise it may be truncated.
+    names_self: bool,
+    /// `-n` omits nodes that no link reaches.
+    pub(crate) omits: bool,
+    /// The link and the node of the next lines.
+    link: u8,
+    peer: Option<u32>,
+}
+
+impl Links {
+    /// Returns true if the output names no link. `-n` lists reachable nodes only, so there may be none.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.is_knet && self.works.is_empty() && self.addresses.is_empty() && !self.names_self
+    }
+
+    /// Returns the nodes to which no link works.
+    pub(crate) fn down(&self) -> BTreeSet<u32> {
+        let works = |node: &u32| {
+            self.works
+                .iter()
+                .any(|((other, _), works)| other == node && *works)
+        };
+        let nodes = self.works.keys().map(|(node, _)| *node);
+        nodes.filter(|node| !works(node)).collect()
+    }
+
+    /// Returns true if the state of the links to all these nodes is known.
+    pub(crate) fn is_whole(&self, nodes: &BTreeSet<u32>) -> bool {
+        let named: BTreeSet<u32> = self.works.keys().map(|(node, _)| *node).collect();
+        self.names_self && (!self.omits || nodes.difference(&named).count() <= 1)
+    }
+
+    pub(crate) fn is_start(line: &str) -> bool {
+        [
+            "Local node ID ",
+            "Printing link status",
+            "Printing ring status",
+        ]
+        .iter()
+        .any(|start| line.starts_with(start))
+    }
+
+    pub(crate) fn read(&mut self, line: &str) {
+        static LOCAL: LazyLock<Regex> = LazyLock::new(|| pattern(r"^Local node ID (\d+)"));
+        static LINK: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(?:LINK|RING) ID (\d+)"));
+        static ADDRESS: LazyLock<Regex> = LazyLock::new(|| pattern(r"^\s*(?:addr|id)\s*= (\S+)"));
+        static STATE: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^\s*node(?:id)?:?\s+(\d+):\s+(?:link enabled:\d\s+link connected:([01])|(\w+))",
+            )
+        });
+        static PEER: LazyLock<Regex> = LazyLock::new(|| pattern(r"^nodeid: (\d+) "));
+        static PATH: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(r"^\s+LINK: (\d+) \w* ?\((?:\S+->)?(\S+)\) enabled( connected)?")
+        });
+        if let Some(found) = LOCAL.captures(line) {
+            self.node = found[1].parse().ok();
+            self.is_knet = !line.contains("transport udp");
+        } else if let Some(found) = LINK.captures(line) {
+            self.link = found[1].parse().unwrap_or(0);
+        } else if let (Some(found), Some(node)) = (ADDRESS.captures(line), self.node) {
+            if self.is_knet {
+                self.addresses.insert(found[1].to_owned(), node);
+            }
+        } else if let Some(found) = STATE.captures(line) {
+            let node = found[1].parse().unwrap_or(0);
+            let state = found
+                .get(2)
+                .or(found.get(3))
+                .map_or("", |state| state.as_str());
+            if state == "localhost" || Some(node) == self.node {
+                self.names_self = true;
+            } else {
+                self.works
+                    .insert((node, self.link), matches!(state, "connected" | "1"));
+            }
+        } else if let Some(found) = PEER.captures(line) {
+            self.peer = found[1].parse().ok();
+            // `cfgtool -n` names the others only.
+            (self.names_self, self.omits) = (true, true);
+        } else if let (Some(found), Some(peer)) = (PATH.captures(line), self.peer) {
+            self.addresses.insert(found[2].to_owned(), peer);
+            self.works.insert(
+                (peer, found[1].parse().unwrap_or(0)),
+                found.get(3).is_some(),
+            );
+        }
+    }
+}
+
+/// The output of `crm_mon -1` or `pcs status`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Resources {
+    pub(crate) quorate: Option<bool>,
+    pub(crate) online: BTreeSet<String>,
+    pub(crate) offline: BTreeSet<String>,
+    /// Offline nodes that may still run something, as they were not fenced.
+    pub(crate) unclean: BTreeSet<String>,
+    /// Where each resource runs.
+    pub(crate) runs: BTreeMap<String, BTreeSet<String>>,
+    pub(crate) stopped: BTreeSet<String>,
+    pub(crate) failures: Vec<FailedAction>,
+    /// Fencing is on, and there is no device.
+    pub(crate) lacks_device: bool,
+    /// Pacemaker is in maintenance mode.
+    pub(crate) is_idle: bool,
+    /// Pacemaker's daemons have not elected a coordinator yet.
+    pub(crate) lacks_coordinator: bool,
+}
+
+/// An action of a resource that failed.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct FailedAction {
+    pub(crate) resource: String,
+    /// `start`, `stop`, `monitor` and so on.
+    pub(crate) action: String,
+    pub(crate) node: String,
+    /// The agent's result, with its reason if there is one.
+    pub(crate) answer: String,
+}
+
+impl Resources {
+    pub(crate) fn is_start(line: &str) -> bool {
+        let line = line.trim();
+        line == "Cluster Summary:"
+            || line.starts_with("Stack: corosync")
+            || line.starts_with("Cluster name:")
+    }
+
+    pub(crate) fn read(&mut self, line: &str) {
+        static NODES: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?(Online|OFFLINE): \[ (.*) \]"));
+        static NODE: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?Node (?:List: )?(\S+?)(?: \(\d+\))?: (.*)"));
+        static RUNS: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^\s*(?:\* )?(\S+)\s+\([\w:.-]+\):\s+(?:Started|Master|Promoted|Slave|Unpromoted) (\S+)",
+            )
+        });
+        static FAILED: LazyLock<Regex> = LazyLock::new(|| {
+            pattern(
+                r"^\s*\* (\S+?)(?:_(\w+?)_\d+| (?:\S+-interval )?(\w+)) on (\S+) (?:returned )?(?:'([^']+)'(?:.*exitreason='([^']+)'| \(([^)]+)\) at)?|could not be executed \(([^)]+)\))",
+            )
+        });
+        static STOPPED: LazyLock<Regex> =
+            LazyLock::new(|| pattern(r"^\s*(?:\* )?(\S+)\s+\([\w:.-]+\):\s+Stopped"));
+        if let Some(found) = FAILED.captures(line) {
+            let part = |group: usize| found.get(group).map(|part| part.as_str());
+            let answer = part(5).or_else(|| part(8)).unwrap_or_default();
+            let reason = part(6).or_else(|| part(7));
+            self.failures.push(FailedAction {
+                resource: found[1].to_owned(),
+                action: part(2).or_else(|| part(3)).unwrap_or_default().to_owned(),
+                node: found[4].to_owned(),
+                answer: reason
+                    .map_or_else(|| answer.to_owned(), |reason| format!("{answer}: {reason}")),
+            });
+        } else if let Some(found) = STOPPED.captures(line) {
+            self.stopped.insert(found[1].to_owned());
+        } else if line.contains("No stonith devices and stonith-enabled is not false") {
+            self.lacks_device = true;
+        } else if line.contains("Resource management is DISABLED") {
+            self.is_idle = true;
+        } else if line.contains("Current DC: NONE") {
+            self.lacks_coordinator = true;
+        } else if let Some(found) = NODES.captures(line) {
+            let nodes = found[2].split_whitespace().map(str::to_owned);
+            if &found[1] == "Online" {
+                self.online.extend(nodes);
+            } else {
+                self.offline.extend(nodes);
+            }
+        } else if let Some(found) = RUNS.captures(line) {
+            let nodes = self.runs.entry(found[1].to_owned()).or_default();
+            nodes.insert(found[2].to_owned());
+        } else if let Some(found) = NODE.captures(line) {
+            let is_away = found[2].to_lowercase().contains("offline");
+            if is_away && found[2].contains("UNCLEAN") {
+                self.unclean.insert(found[1].to_owned());
+            }
+            let nodes = if is_away {
+                &mut self.offline
+            } else {
+                &mut self.online
+            };
+            nodes.insert(found[1].to_owned());
+        } else if line.contains("partition with quorum") {
+            self.quorate = Some(true);
+        } else if line.contains("partition WITHOUT quorum") {
+            self.quorate = Some(false);
+        }
+    }
+}
+
+/// Parses a line of `corosync-cmapctl`: `totem.token (u32) = 3000`.
+pub(crate) fn setting(line: &str) -> Option<(String, String)> {
+    static SETTING: LazyLock<Regex> = LazyLock::new(|| pattern(r"^([\w.-]+) \(\w+\) = (.*)$"));
+    let found = SETTING.captures(line.trim_end())?;
+    Some((found[1].to_owned(), found[2].to_owned()))
+}
+
+/// Parses a line of `ip neigh`: an address, and the hardware address that the host sends to.
+pub(crate) fn neighbour(line: &str) -> Option<(String, String)> {
+    static NEIGHBOUR: LazyLock<Regex> =
+        LazyLock::new(|| pattern(r"^([0-9a-f.:]+) (?:dev \S+ )?lladdr ([0-9a-f:]{17}) "));
+    let found = NEIGHBOUR.captures(line)?;
+    Some((found[1].to_owned(), found[2].to_owned()))
+}
+
+/// Parses a line of `ip link`: a hardware address of the host.
+pub(crate) fn hardware_address(line: &str) -> Option<String> {
+    let (_, rest) = line.trim_start().split_once("link/ether ")?;
+    rest.split_whitespace().next().map(str::to_owned)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quorum_is_read_from_corosync_and_proxmox() {
+        let mut quorum = Quorum::default();
+        for line in [
+            "Date:             Sun Dec 20 08:06:31 2026",
+            "Node ID:          0x00000001",
+            "Quorate:          No",
+            "Expected votes:   3",
+            "Total votes:      1",
+            "Quorum:           2 Activity blocked",
+            "Flags:            Qdevice ",
+            "    Nodeid      Votes    Qdevice Name",
+            "0x00000001          1    A,V,NMW 192.168.1.1 (local)",
+            "0x0000000a          1         NR pve-b",
+            "         0          0            Qdevice (votes 1)",
+        ] {
+            quorum.read(line);
+        }
+        assert_eq!((quorum.node, quorum.quorate), (Some(1), false));
+        assert_eq!((quorum.expected, quorum.total, quorum.needed), (3, 1, 2));
+        assert_eq!(quorum.device, Some((0, 1)));
+        assert_eq!(quorum.members[&1], "192.168.1.1");
+        assert!(quorum.has("Qdevice"));
+    }
+
+    #[test]
+    fn links_are_read_from_both_formats() {
+        let mut links = Links::default();
+        for line in [
+            "Local node ID 1, transport knet",
+            "LINK ID 1 udp",
+            "\taddr\t= 192.168.57.2",
+            "\t\tnodeid:          1:\tlocalhost",
+            "\t\tnodeid:          3:\tdisconnected",
+            "\t\tnodeid  2:\tlink enabled:1\tlink connected:1",
+            "nodeid: 3 reachable",
+            "   LINK: 0 udp (192.168.56.2->192.168.56.4) enabled connected mtu: 1397",
+        ] {
+            links.read(line);
+        }
+        let works: Vec<_> = links.works.into_iter().collect();
+        assert_eq!(works, [((2, 1), true), ((3, 0), true), ((3, 1), false)]);
+        assert_eq!(links.addresses["192.168.56.4"], 3);
+    }
+
+    #[test]
+    fn resources_are_read_from_both_tools() {
+        let mut resources = Resources::default();
+        for line in [
+            "  * Current DC: n3 (version 2.1.5) - partition WITHOUT quorum",
+            "  * Online: [ n3 ]",
+            "  * Node n1: UNCLEAN (offline)",
+            "  * shop-db\t(ocf:pacemaker:Dummy):\t Started n3",
+        ] {
+            resources.read(line);
+        }
+        assert_eq!(resources.quorate, Some(false));
+        assert!(resources.online.contains("n3") && resources.offline.contains("n1"));
+        assert!(resources.runs["shop-db"].contains("n3"));
+    }
+}

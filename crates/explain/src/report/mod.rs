@@ -1,0 +1,310 @@
+//! Puts the question to all sources, and shows the answer.
+
+mod ask;
+mod compare;
+mod json;
+mod nodes;
+mod page;
+mod repairs;
+mod short;
+mod show;
+
+use std::fmt::Display;
+use std::io::{self, BufWriter, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::str::FromStr;
+
+use ringwright::journal;
+use ringwright_command::{CONFIG_REFUSED, Failure, Outcome};
+use ringwright_config::lint::{Cluster, Rule};
+use ringwright_knet::Key;
+use ringwright_sims::timeline::{Outcome as Views, View};
+use ringwright_sims::{Implementation, UnknownImplementation};
+use ringwright_trace::{decode, html};
+
+use crate::answer::{self, Answer};
+use crate::causes;
+use crate::evidence::{self, Evidence};
+use crate::logs::{self, Facts, Input};
+use crate::simulate::{self, File, Question};
+use nodes::Nodes;
+use repairs::Repair;
+
+/// Exit status for files that can't be read or don't describe a cluster.
+const UNUSABLE: u8 = 2;
+
+const NO_FAULT: &str = "Nothing in these files shows a fault. The other nodes' logs may show more.";
+
+/// Command line options.
+#[derive(Debug)]
+pub struct ExplainArgs {
+    /// Logs, outputs, a capture, directories, archives and corosync.conf files.
+    pub files: Vec<PathBuf>,
+    /// The observed symptom, such as `alone=master1`.
+    pub symptom: Option<String>,
+    /// The symptom always occurs.
+    pub steady: bool,
+    /// What to simulate.
+    pub implementations: Implementations,
+    /// Schedules per class of fault.
+    pub seeds: Option<u64>,
+    /// Shows every detail.
+    pub verbose: bool,
+    /// A capture of the split.
+    pub capture: Option<PathBuf>,
+    /// Key of a captured ring.
+    pub key: Option<PathBuf>,
+    /// A node's journal of the split.
+    pub journal: Option<PathBuf>,
+    /// Prints one JSON object.
+    pub json: bool,
+    /// Writes a page here.
+    pub html: Option<PathBuf>,
+}
+
+/// One implementation, or all.
+#[derive(Clone, Copy, Debug)]
+pub enum Implementations {
+    /// This one.
+    One(Implementation),
+    /// Each, side by side.
+    All,
+}
+
+impl FromStr for Implementations {
+    type Err = UnknownImplementation;
+
+    fn from_str(text: &str) -> Result<Self, UnknownImplementation> {
+        match text {
+            "all" => Ok(Self::All),
+            text => text.parse().map(Self::One),
+        }
+    }
+}
+
+/// A question with its answer and all related information.
+pub(super) struct Explanation {
+    question: Question,
+    nodes: Nodes,
+    answer: simulate::Answer,
+    /// Changes that were tried if the files split the cluster without any fault.
+    repairs: Vec<Repair>,
+    /// Rules of `check` with findings in the files.
+    findings: Vec<&'static Rule>,
+    /// Warnings that may explain a split or a stop.
+    warnings: Vec<Answer>,
+    /// The files as specified.
+    files: Vec<File>,
+}
+
+impl Explanation {
+    /// Returns the short answers, the most likely cause first.
+    fn answers(&self) -> Vec<Answer> {
+        let ranked = self.answer.ranked.iter();
+        let able = ranked.map(|ranked| (ranked.fault, &ranked.account));
+        let causes = short::of_ranking(&self.question, &self.nodes, able);
+        let mut errors = short::of_files(&self.files, &self.findings);
+        errors.extend_from_slice(&self.warnings);
+        short::ordered(&self.question, causes, errors)
+    }
+}
+
+/// Computes and shows the answer.
+pub fn run(mut args: ExplainArgs) -> Outcome {
+    let (input, files) = logs::read(&args.files)?;
+    for capture in &input.captures {
+        if args.has_recording() {
+            anstream::eprintln!("{}: skipped: only one capture is read", capture.display());
+        } else {
+            args.capture = Some(capture.clone());
+        }
+    }
+    explain(&args, input, &files)
+}
+
+fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_command::File]) -> Outcome {
+    if input.is_empty() && files.is_empty() && !args.has_recording() {
+        return Err(unusable("these files contain nothing about a cluster"));
+    }
+    let (files, cluster) = ask::files(files)?;
+    html::try_open(&args.html)?;
+    let has_logs = !input.is_empty();
+    let evidence = match args.evidence(&cluster) {
+        Err(why) if has_logs && !input.captures.is_empty() => {
+            anstream::eprintln!("skipped: {why}");
+            None
+        }
+        evidence => evidence?,
+    };
+    if files.is_empty() && args.symptom.is_some() {
+        return Err(unusable(
+            "--symptom needs a simulation: add a corosync.conf",
+        ));
+    }
+    if let Some(width) = input.cut {
+        anstream::eprintln!(
+            "The lines of a log are truncated at column {width}: copy them in full, from `journalctl --no-pager -u corosync`."
+        );
+    }
+    let mut answers = if has_logs {
+        ask::differences(&files, &cluster)
+    } else {
+        Vec::new()
+    };
+    let (found, facts) = causes::in_logs(input, &cluster);
+    answers.extend(found);
+    answers.extend(evidence.iter().flat_map(short::of_evidence));
+    let is_shown = has_logs || evidence.is_some();
+    let simulates =
+        !files.is_empty() && (!is_shown || args.symptom.is_some() || args.html.is_some());
+    if is_shown && !args.json {
+        // Show them before the simulations, which take longer.
+        show_answers(
+            &answers,
+            evidence.as_ref().filter(|_| args.verbose),
+            args.verbose,
+        )?;
+        if args.verbose {
+            facts.write(&mut anstream::stdout().lock())?;
+        }
+    }
+    if !simulates {
+        show(args, &answers, &facts, &[], evidence.as_ref())?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let implementations = args.implementations.list();
+    if let ([implementation], false) = (&implementations[..], args.is_long()) {
+        let ranked = ask::rank(args, &files, &cluster, *implementation, evidence.as_ref())?;
+        if ranked.is_first_shown {
+            answer::others(&mut anstream::stdout().lock(), &ranked.answers[1..], false)?;
+        } else {
+            show_answers(&ranked.answers, None, false)?;
+        }
+        return Ok(status(ranked.starts));
+    }
+    let ask = |implementation| ask::ask(args, &files, &cluster, implementation, evidence.as_ref());
+    let explained: Vec<Explanation> = implementations
+        .into_iter()
+        .map(ask)
+        .collect::<Result<_, _>>()?;
+    // Without logs, the terminal gives the answer of the simulations, and so does the page.
+    let observed = if is_shown { &answers[..] } else { &[] };
+    show(args, observed, &facts, &explained, evidence.as_ref())?;
+    Ok(status(
+        explained
+            .iter()
+            .all(|one| is_any_alive(&one.answer.baseline)),
+    ))
+}
+
+fn is_any_alive(outcome: &Views) -> bool {
+    outcome.0.values().any(|view| *view != View::Dead)
+}
+
+fn status(starts: bool) -> ExitCode {
+    if starts {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::from(CONFIG_REFUSED)
+    }
+}
+
+/// Prints the first answer in five lines, and the causes of the others.
+fn show_answers(answers: &[Answer], evidence: Option<&Evidence>, verbose: bool) -> io::Result<()> {
+    let mut out = anstream::stdout().lock();
+    if let Some((first, others)) = answers.split_first() {
+        first.write(&mut out, verbose)?;
+        answer::others(&mut out, others, verbose)?;
+    } else {
+        writeln!(out, "{NO_FAULT}")?;
+    }
+    if let Some(evidence) = evidence {
+        writeln!(out)?;
+        evidence.write(&mut out)?;
+    }
+    out.flush()
+}
+
+fn unusable(why: impl Display) -> Failure {
+    Failure::with_status(UNUSABLE, why)
+}
+
+impl ExplainArgs {
+    fn evidence(&self, cluster: &Cluster) -> Result<Option<Evidence>, Failure> {
+        let evidence = if let Some(capture) = &self.capture {
+            evidence::of_capture(capture, self.key()?.as_ref(), cluster, &causes::judges())
+        } else if let Some(file) = &self.journal {
+            let parts = journal::parts(file)
+                .map_err(|error| unusable(format!("{}: {error}", file.display())))?;
+            evidence::of_journal(&parts, cluster, &causes::judges())
+        } else {
+            return Ok(None);
+        };
+        evidence.map(Some).map_err(unusable)
+    }
+
+    /// Returns true if there is a capture or a journal.
+    fn has_recording(&self) -> bool {
+        self.capture.is_some() || self.journal.is_some()
+    }
+
+    /// Returns true if the answer needs every detail.
+    fn is_long(&self) -> bool {
+        self.verbose || self.json || self.html.is_some()
+    }
+
+    /// Returns the key for the capture, or else the `authkey` beside a file, if there is one.
+    fn key(&self) -> Result<Option<(PathBuf, Key)>, Failure> {
+        if let Some(path) = &self.key {
+            let key = decode::key(path).map_err(unusable)?;
+            return Ok(Some((path.clone(), key)));
+        }
+        let beside = self.files.iter().map(|path| {
+            if path.is_dir() {
+                path.join("authkey")
+            } else {
+                path.with_file_name("authkey")
+            }
+        });
+        let mut keys = beside.filter_map(|path| Some((path.clone(), decode::key(&path).ok()?)));
+        Ok(keys.next())
+    }
+}
+
+impl Implementations {
+    fn list(self) -> Vec<Implementation> {
+        match self {
+            Self::One(implementation) => vec![implementation],
+            Self::All => Implementation::ALL.to_vec(),
+        }
+    }
+}
+
+fn show(
+    args: &ExplainArgs,
+    answers: &[Answer],
+    facts: &Facts,
+    explained: &[Explanation],
+    evidence: Option<&Evidence>,
+) -> Result<(), Failure> {
+    if let Some(path) = &args.html {
+        page::write(path, answers, facts, explained)?;
+    }
+    let mut out = BufWriter::new(anstream::stdout().lock());
+    if args.json {
+        writeln!(
+            out,
+            "{}",
+            json::answers(answers, facts, explained, evidence)
+        )?;
+    } else {
+        match explained {
+            [] => {}
+            [one] => show::answer(&mut out, one)?,
+            several => compare::answers(&mut out, several)?,
+        }
+    }
+    out.flush()?;
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! Remembers the results of schedules. Remedies leave many schedules as they are, and these aren't simulated again.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use ringwright_node::Instant;
+use ringwright_sims::script::Script;
+use ringwright_sims::setup::Setup;
+
+use super::Fault;
+use super::effect::Effect;
+
+/// Only the schedules of seeds below this are remembered, which bounds the memory.
+const SEEDS_MAX: u64 = 1000;
+
+/// The differences between the schedules of one configuration, class and seed.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Schedule {
+    pub(crate) script: Script,
+    pub(crate) until: Instant,
+    /// The nodes that should run at the end.
+    pub(crate) meant: BTreeSet<u32>,
+}
+
+/// The result of a schedule.
+#[derive(Clone)]
+pub(crate) struct Known {
+    pub(crate) effect: Effect,
+    /// The script in which a service manager restarts the daemons that failed, if any did.
+    pub(crate) restarted: Option<Script>,
+}
+
+/// The results of one class of fault with one configuration, by seed.
+#[derive(Default)]
+pub(crate) struct Results(Mutex<BTreeMap<u64, Vec<(Schedule, Known)>>>);
+
+impl Results {
+    /// Returns the result of a schedule; calls `run` if it is new.
+    pub(crate) fn get(&self, seed: u64, schedule: Schedule, run: impl FnOnce() -> Known) -> Known {
+        let lock = || self.0.lock().expect("no thread panics");
+        let is_it = |(other, _): &&(Schedule, Known)| *other == schedule;
+        if let Some((_, known)) = lock().get(&seed).and_then(|all| all.iter().find(is_it)) {
+            return known.clone();
+        }
+        let known = run();
+        if seed < SEEDS_MAX {
+            lock()
+                .entry(seed)
+                .or_default()
+                .push((schedule, known.clone()));
+        }
+        known
+    }
+}
+
+/// All results for one question.
+#[derive(Default)]
+pub(crate) struct Memory(Vec<(Setup, &'static str, Arc<Results>)>);
+
+impl Memory {
+    pub(crate) fn results(&mut self, setup: &Setup, fault: &Fault) -> Arc<Results> {
+        let mut all = self.0.iter();
+        if let Some((.., results)) =
+            all.find(|(other, name, _)| *name == fault.name && other == setup)
+        {
+            return Arc::clone(results);
+        }
+        let results = Arc::default();
+        self.0
+            .push((setup.clone(), fault.name, Arc::clone(&results)));
+        results
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_sims::timeline::Outcome;
+
+    use super::super::Counts;
+    use super::*;
+
+    #[test]
+    fn only_an_equal_schedule_is_known() {
+        let (results, mut runs) = (Results::default(), 0);
+        for (seed, until, wanted) in [(0, 1, 1), (0, 1, 1), (0, 2, 2), (1, 1, 3), (0, 2, 3)] {
+            let schedule = Schedule {
+                script: Script::new(),
+                until: Instant::from_nanos(until),
+                meant: BTreeSet::new(),
+            };
+            results.get(seed, schedule, || {
+                runs += 1;
+                let (outcome, counts) = (Outcome::default(), Counts::default());
+                Known {
+                    effect: Effect { outcome, counts },
+                    restarted: None,
+                }
+            });
+            assert_eq!(runs, wanted);
+        }
+    }
+}

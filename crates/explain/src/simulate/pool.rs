@@ -1,0 +1,102 @@
+//! Runs schedules on all cores. The results don't depend on the number of cores.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use rayon::prelude::*;
+
+use super::account::{Account, count};
+use super::memory::Memory;
+use super::{Fault, Question, Remedy};
+
+/// The number of schedules that a thread takes at a time.
+const CHUNK: u64 = 10;
+
+/// All schedules of one class, with remedies.
+pub(crate) struct Job {
+    question: Question,
+    fault: &'static Fault,
+    remedies: Vec<Remedy>,
+    seeds: Range<u64>,
+}
+
+impl Job {
+    pub(crate) fn with(question: &Question, fault: &'static Fault, remedies: &[Remedy]) -> Self {
+        Self {
+            question: question.with(remedies),
+            fault,
+            remedies: remedies.to_vec(),
+            seeds: 0..question.seeds.div_ceil(fault.cause.cost),
+        }
+    }
+
+    /// Leaves out the first `count` schedules.
+    pub(crate) fn after(mut self, count: u64) -> Self {
+        self.seeds.start = count;
+        self
+    }
+
+    /// Leaves out all but the first `count` schedules.
+    pub(crate) fn up_to(mut self, count: u64) -> Self {
+        self.seeds.end = self.seeds.end.min(count);
+        self
+    }
+}
+
+/// Reports the progress.
+pub(crate) struct Progress<'a> {
+    callback: &'a (dyn Fn(u64, u64) + Sync),
+    done: AtomicU64,
+    total: AtomicU64,
+}
+
+impl<'a> Progress<'a> {
+    pub(crate) fn new(callback: &'a (dyn Fn(u64, u64) + Sync)) -> Self {
+        let (done, total) = (AtomicU64::new(0), AtomicU64::new(0));
+        Self {
+            callback,
+            done,
+            total,
+        }
+    }
+}
+
+/// Runs jobs, and returns one account per job, in order.
+pub(crate) fn run(jobs: &[Job], progress: &Progress<'_>, memory: &mut Memory) -> Vec<Account> {
+    let results = jobs
+        .iter()
+        .map(|job| memory.results(&job.question.setup, job.fault));
+    let results: Vec<_> = results.collect();
+    let mut chunks = Vec::new();
+    for (place, job) in jobs.iter().enumerate() {
+        let mut from = job.seeds.start;
+        while from < job.seeds.end {
+            let to = (from + CHUNK).min(job.seeds.end);
+            chunks.push((place, from..to));
+            progress.total.fetch_add(to - from, Ordering::Relaxed);
+            from = to;
+        }
+    }
+    let parts = chunks
+        .into_par_iter()
+        .with_max_len(1)
+        .map(|(place, seeds)| {
+            let job = &jobs[place];
+            let account = count(
+                &job.question,
+                job.fault,
+                &job.remedies,
+                seeds,
+                &results[place],
+            );
+            let ran = account.counts.runs;
+            let done = progress.done.fetch_add(ran, Ordering::Relaxed) + ran;
+            (progress.callback)(done, progress.total.load(Ordering::Relaxed));
+            (place, account)
+        });
+    let mut accounts = vec![Account::default(); jobs.len()];
+    for (place, account) in parts.collect::<Vec<_>>() {
+        accounts[place].merge(account);
+    }
+    accounts
+}

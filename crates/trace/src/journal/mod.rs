@@ -1,0 +1,17 @@
+//! Replays and describes the journals of nodes.
+//!
+//! [`story`] turns a journal into a sequence of events, each an `Entry`; all output about a journal is derived from these.
+
+mod entry;
+mod event;
+mod frame;
+mod input;
+mod resource;
+mod show;
+mod story;
+mod timeline;
+
+pub use entry::{Detail, local};
+pub use show::{Lines, json, outcome, outcome_json};
+pub use story::story;
+pub use timeline::{sentence, timeline};

@@ -1,0 +1,12 @@
+//! What a cluster did, for people to read.
+//!
+//! `decode` reads captures, and `journal` a node's journal. `story` puts a timeline into words, `figure` draws it, and `html` makes a page
+//! of both.
+#![expect(missing_docs, reason = "only ringwright's own programs use it")]
+
+pub mod decode;
+pub mod escape;
+pub mod figure;
+pub mod html;
+pub mod journal;
+pub mod story;
