@@ -5,7 +5,7 @@
   cargo xtask replicas --faults MINUTES [--seed N] [--sabotage lose|twice]
 
 Three nodes each, on loopback addresses of this machine and on the disk of the temporary directory; every write is stored by a majority
-before it is acknowledged. Ringwright is `crates/driver/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. Both have the
+before it is acknowledged. Ringwright is `crates/ringwright/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. Both have the
 same clients (`load`), in turn. Beside them: a server that answers without storing anything, and ringwright and openraft with their callers
 in one process. --docs updates docs/PERFORMANCE.md.
 

@@ -9,10 +9,10 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_cib::edit::EditResult;
 use ringwright_cib::{Cib, Status};
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
 use ringwright_node::manager::{CIB_MAX, ChangeError, STALE};
+use ringwright_term::Failure;
 
 use crate::place::input;
 

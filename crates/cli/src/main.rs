@@ -25,7 +25,7 @@ fn main() -> ExitCode {
     if let Some(hint) =
         command::equivalents::equivalent(&line.map(String::from).collect::<Vec<_>>())
     {
-        return ringwright_command::Failure::new(hint).report();
+        return ringwright_term::Failure::new(hint).report();
     }
-    ringwright_command::run_words(words, |line: command::Cli| line.command.run())
+    ringwright_term::run_words(words, |line: command::Cli| line.command.run())
 }

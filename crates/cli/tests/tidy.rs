@@ -57,34 +57,34 @@ fn packages_have_only_allowed_dependencies() {
         ("manager", "cib totem placement"),
         ("node", "totem manager"),
         ("config", "totem"),
-        ("linux", "cib node driver"),
+        ("linux", "cib node ringwright"),
         ("cib", ""),
         ("placement", "cib"),
         ("replica", ""),
         ("cluster", ""),
-        ("driver", "totem knet node config cluster replica"),
-        ("command", "config"),
-        ("control", "command"),
+        ("ringwright", "totem knet node config cluster replica"),
+        ("term", "config"),
+        ("control", "term"),
         (
             "daemon",
-            "cib node config driver linux placement command control ipc",
+            "cib node config ringwright linux placement term control ipc",
         ),
         (
             "cli",
-            "cib totem node config driver linux placement command control daemon demo",
+            "cib totem node config ringwright linux placement term control daemon demo",
         ),
         (
             "lab",
-            "cib totem knet node config driver command sims trace explain",
+            "cib totem knet node config ringwright term sims trace explain",
         ),
-        ("trace", "totem knet node driver command sims"),
+        ("trace", "totem knet node ringwright term sims"),
         (
             "explain",
-            "totem knet node config driver command sims trace",
+            "totem knet node config ringwright term sims trace",
         ),
-        ("sims", "totem knet node config driver placement"),
+        ("sims", "totem knet node config ringwright placement"),
         ("benches", "totem knet node placement sims"),
-        ("board", "driver"),
+        ("board", "ringwright"),
         ("demo", "totem config"),
         ("xtask", ""),
     ]);
@@ -101,7 +101,7 @@ fn packages_have_only_allowed_dependencies() {
             .filter(|line| line.starts_with("ringwright"))
         {
             let to = line.split(['.', ' ', '=']).next().unwrap_or("");
-            let to = to.strip_prefix("ringwright-").unwrap_or("driver");
+            let to = to.strip_prefix("ringwright-").unwrap_or("ringwright");
             assert!(
                 allowed.split(' ').any(|a| a == to),
                 "{name} must not depend on {to}"

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 

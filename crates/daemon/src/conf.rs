@@ -6,12 +6,12 @@ use std::time::{Duration, SystemTime};
 
 use nix::unistd::{Group, User};
 use ringwright::from_conf::{self, Settings};
-use ringwright_command::{Failure, diagnostic, source};
 use ringwright_config::{Config, InvalidConfig, QUORUM_CONFLICT};
 use ringwright_control::report::Status;
 use ringwright_linux::Interfaces;
 use ringwright_node::quorum::Votequorum;
 use ringwright_node::{Cmap, CmapValue, NodeId};
+use ringwright_term::{Failure, diagnostic, source};
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::time::sleep;

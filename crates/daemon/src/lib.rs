@@ -35,11 +35,11 @@ use options::CommandLine;
 pub use options::{EXIT_STATUSES, Options};
 use ringwright::journal::Journal;
 use ringwright::{Driver, Ended, FileStore, StartError};
-use ringwright_command::{Failure, Outcome};
 use ringwright_config::Config;
 use ringwright_linux::address::Expiry;
 use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges};
 use ringwright_node::{ConfigError, manager};
+use ringwright_term::{Failure, Outcome};
 use server::Daemon;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -52,7 +52,7 @@ pub mod status {
     /// The log file can't be opened.
     pub const LOG: u8 = 7;
     /// The configuration is invalid, or doesn't contain this host.
-    pub const CONFIG: u8 = ringwright_command::CONFIG_REFUSED;
+    pub const CONFIG: u8 = ringwright_term::CONFIG_REFUSED;
     /// An unrecoverable error.
     pub const FATAL: u8 = 15;
     /// The state directory can't be created, or other users have access to it.
@@ -77,7 +77,7 @@ pub fn command() -> clap::Command {
 
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
-    ringwright_command::run(|line: CommandLine| run(&line.options))
+    ringwright_term::run(|line: CommandLine| run(&line.options))
 }
 
 /// Runs a node until it leaves the ring.

@@ -5,8 +5,8 @@ use std::io::{IsTerminal, stderr};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::ZonedDateTime;
-use ringwright_command::Failure;
 use ringwright_config::{Debug, Logging, Timestamp};
+use ringwright_term::Failure;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::fmt::format::Writer;

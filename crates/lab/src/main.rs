@@ -10,5 +10,5 @@ mod sim;
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    ringwright_command::run(|line: command::CommandLine| line.command.run())
+    ringwright_term::run(|line: command::CommandLine| line.command.run())
 }

@@ -15,10 +15,10 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use clap::error::ErrorKind;
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{ClusterNode, Nodes};
 use ringwright_control::{CONTROL, Request, default_path};
+use ringwright_term::Failure;
 
 use crate::configuration::Configuration;
 

@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 
 use annotate_snippets::{Group, Level, Renderer};
-use ringwright_command::{snippet, source, width, wrapped};
 use ringwright_config::Severity;
 use ringwright_config::lint::{Finding, Label};
+use ringwright_term::{snippet, source, width, wrapped};
 
 use super::Checked;
 

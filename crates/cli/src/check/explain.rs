@@ -3,9 +3,9 @@
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
-use ringwright_command::{width, wrapped};
 use ringwright_config::Severity;
 use ringwright_config::lint::{RULES, Rule};
+use ringwright_term::{width, wrapped};
 
 use super::draw::WIDTH;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
-use ringwright_command::{Failure, File, Outcome, STDIN, UNUSABLE, counted, unusable};
+use ringwright_term::{Failure, File, Outcome, STDIN, UNUSABLE, counted, unusable};
 use similar::TextDiff;
 
 use super::{Options, fixed, load, report, text};

@@ -4,9 +4,9 @@ use std::io;
 use std::net::{IpAddr, ToSocketAddrs};
 use std::path::Path;
 
-use ringwright_command::key_file;
 use ringwright_config::KeySource;
 use ringwright_config::lint::{Cluster, Host, KeyFile};
+use ringwright_term::key_file;
 
 /// Queries the kernel.
 pub(super) fn this(cluster: &Cluster) -> io::Result<Host> {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use anstyle::Style;
-use ringwright_command::counted;
 use ringwright_config::Severity;
 use ringwright_config::lint::Finding;
+use ringwright_term::counted;
 
 use super::explain::colour;
 use super::{Checked, count, draw, sanitized, settings};

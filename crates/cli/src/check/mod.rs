@@ -15,9 +15,9 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use ringwright_command::{Failure, File, Outcome, UNUSABLE, cluster, unusable};
 use ringwright_config::lint::{self, Cluster, CorosyncVersion, Edit, Finding, Fixed, lint};
 use ringwright_config::{Document, LineKind, Severity};
+use ringwright_term::{Failure, File, Outcome, UNUSABLE, cluster, unusable};
 
 pub(crate) use explain::{explain, list};
 pub(crate) use fix::fix;

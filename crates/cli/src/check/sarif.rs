@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 use std::io::{self, Write};
 use std::ops::Range;
 
-use ringwright_command::STDIN;
 use ringwright_config::lint::{Finding, Label, RULES, Rule};
 use ringwright_config::{Document, Severity, Span};
+use ringwright_term::STDIN;
 use serde_json::{Value, json};
 
 use super::json::unsupported;

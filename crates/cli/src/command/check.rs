@@ -133,7 +133,7 @@ impl Check {
                 Level::Info => Severity::Info,
             },
         };
-        let files = ringwright_command::read(&self.files)?;
+        let files = ringwright_term::read(&self.files)?;
         match (self.json, self.sarif) {
             _ if self.fix => check::fix(&options, files, self.dry_run, self.yes),
             (true, _) => check::report(&options, &files, check::json),

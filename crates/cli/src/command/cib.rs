@@ -108,7 +108,7 @@ impl Cib {
                 force,
                 target,
             } => {
-                let files = ringwright_command::read(&[text])?;
+                let files = ringwright_term::read(&[text])?;
                 let text = files.first().map(|it| String::from_utf8_lossy(&it.bytes));
                 let text = text.unwrap_or_default();
                 target.change(|cib| load(&text, cib, replace, force))?;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use ringwright_cib::edit::{EditError, section};
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::Outcome;
 use super::cib::{check, version};

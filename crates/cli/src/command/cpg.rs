@@ -4,11 +4,11 @@ use std::io::{self, BufRead, Read, Write};
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::{Connection, Control};
 use ringwright_control::report::{Change, GroupEvent, Payload, Sender};
 use ringwright_node::PAYLOAD_MAX;
+use ringwright_term::Failure;
 
 use super::Outcome;
 

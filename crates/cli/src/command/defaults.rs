@@ -4,7 +4,7 @@ use std::io::Write;
 
 use clap::Args;
 use ringwright_cib::edit::defaults::{DefaultsKind, change};
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::validate::warn_of_unknown;
 use crate::configuration::Configuration;

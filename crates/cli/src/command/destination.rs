@@ -8,10 +8,10 @@ use ringwright_cib::Cib;
 use ringwright_cib::edit::EditResult;
 use ringwright_cib::edit::resource::{self, Relocation};
 use ringwright_cib::primitive::base_id;
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::NodeState;
 use ringwright_placement::{Options, Role, Verb, active, place};
+use ringwright_term::Failure;
 
 use crate::configuration::Target;
 

@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn no_ringwright_command_is_shadowed() {
+    fn no_ringwright_term_is_shadowed() {
         let ours = super::super::Cli::command();
         for (line, _) in EQUIVALENTS {
             let mut words = line.split(' ');

@@ -9,8 +9,8 @@ use clap::Args;
 use ringwright_cib::agent::{MetaData, Parameter};
 use ringwright_cib::edit::create;
 use ringwright_cib::near;
-use ringwright_command::{Failure, width, wrapped};
 use ringwright_linux::agent::Paths;
+use ringwright_term::{Failure, width, wrapped};
 
 use super::validate::describe;
 

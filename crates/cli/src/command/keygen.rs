@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use ringwright_command::{Failure, unusable};
 use ringwright_config::Key;
+use ringwright_term::{Failure, unusable};
 
 use super::Outcome;
 

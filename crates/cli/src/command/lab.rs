@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use clap::Args;
-use ringwright_command::{Failure, UNUSABLE};
+use ringwright_term::{Failure, UNUSABLE};
 
 use super::Outcome;
 

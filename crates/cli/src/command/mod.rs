@@ -36,7 +36,7 @@ mod utilization;
 mod validate;
 
 use clap::{Parser, Subcommand};
-use ringwright_command::Outcome;
+use ringwright_term::Outcome;
 
 /// The command line.
 #[derive(Debug, Parser)]

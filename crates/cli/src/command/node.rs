@@ -9,8 +9,8 @@ use clap::{Args, Subcommand};
 use ringwright_cib::edit::node::{Switch, Values, set, switch};
 use ringwright_cib::edit::pairs;
 use ringwright_cib::{self as cib, Cib, NvSet};
-use ringwright_command::Failure;
 use ringwright_daemon::{EXIT_STATUSES, Options, status};
+use ringwright_term::Failure;
 
 use super::{Outcome, utilization};
 use crate::configuration::{Configuration, Target};

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
 use ringwright_cib::edit::{pairs, property};
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::Outcome;
 use crate::configuration::Configuration;

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::{Request, report};
+use ringwright_term::Failure;
 
 use super::Outcome;
 use crate::histories;

@@ -10,10 +10,10 @@ use ringwright_cib::edit::pairs::{self, Pair};
 use ringwright_cib::edit::{EditResult, fencing, meta, operation, resource, tag};
 use ringwright_cib::primitive::{agent_of, base_id};
 use ringwright_cib::{self as cib, Cib};
-use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{self, NodeState};
+use ringwright_term::Failure;
 
 use super::Outcome;
 use super::defaults::Defaults;

@@ -7,10 +7,10 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{Cib, ResourceEvent, Resources};
 use ringwright_control::{Request, report};
+use ringwright_term::Failure;
 use serde_json::Value;
 
 use super::Outcome;

@@ -7,10 +7,10 @@ use clap::{Args, Subcommand};
 use ringwright_cib::edit::EditError;
 use ringwright_cib::edit::defaults::DefaultsKind;
 use ringwright_cib::edit::fencing::{self, Levels};
-use ringwright_command::Failure;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
 use ringwright_control::resources::{self, NodeState};
+use ringwright_term::Failure;
 
 use super::Outcome;
 use super::defaults::Defaults;

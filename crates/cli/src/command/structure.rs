@@ -8,7 +8,7 @@ use ringwright_cib::edit::create::{CloneOptions, Create, GroupPosition};
 use ringwright_cib::edit::defaults::DefaultsKind;
 use ringwright_cib::edit::{EditError, group, operation, pairs, resource, tag};
 use ringwright_cib::primitive::agent_of;
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::defaults::Defaults;
 use super::validate::{describe, warn_of_unknown};

@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::Args;
 use ringwright_cib::NvSet;
 use ringwright_cib::edit::{find, pairs, resource};
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use crate::configuration::Configuration;
 

@@ -9,9 +9,9 @@ use ringwright_cib::edit::{EditError, EditResult, find, operation, property};
 use ringwright_cib::options::{OptionError, check_meta, check_option, defaults, meta_names};
 use ringwright_cib::primitive::{agent_of, base_id};
 use ringwright_cib::{Attrs, Cib, Constraint, Expression, Primitive, Resource, Rule, near};
-use ringwright_command::Failure;
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::address::AddressSpec;
+use ringwright_term::Failure;
 
 /// Returns the errors that are new in `after`, one per line.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {

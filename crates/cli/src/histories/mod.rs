@@ -8,7 +8,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::path::Path;
 
 use record::Recorded;
-use ringwright_command::{Failure, counted};
+use ringwright_term::{Failure, counted};
 use ringwright_totem::quorum::scenario::{Cluster, Mismatch, Op, Order, Scenario, Step};
 
 /// Results for a file of histories.

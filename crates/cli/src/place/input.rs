@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use anstyle::{AnsiColor, Style};
 use memmap2::{Advice, MmapMut};
 use ringwright_cib::{Cib, Diagnostic, Resource};
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
 use ringwright_placement::UnsupportedFeatures;
+use ringwright_term::Failure;
 
 use super::{UNUSABLE, unusable};
 

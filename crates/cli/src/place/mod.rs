@@ -19,12 +19,12 @@ use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
 use ringwright_cib::{Cib, EventError};
-use ringwright_command::Failure;
 use ringwright_control::client::Control;
 use ringwright_placement::{
     IneffectiveConstraint, Options, Overview, Placement, Release, UnsupportedFeatures,
     ineffective_constraints, overview, place,
 };
+use ringwright_term::Failure;
 
 /// Exit status if a file can't be used.
 const UNUSABLE: u8 = 2;

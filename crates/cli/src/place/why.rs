@@ -4,10 +4,10 @@ use std::io::{self, Write};
 
 use ringwright_cib::edit::constraint::naming;
 use ringwright_cib::{INFINITY, Resource, Score};
-use ringwright_command::Failure;
 use ringwright_placement::{
     IneffectiveConstraint, NodeOverview, Overview, Reason, ResourceKind, ResourceOverview, Verb,
 };
+use ringwright_term::Failure;
 
 use super::colocation::{missing_colocations, top_level};
 use super::graph::{label, name};

@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use ringwright_cib::primitive::base_id;
 use ringwright_cib::{Cib, INFINITY, Resource};
-use ringwright_command::Failure;
 use ringwright_placement::{Options, Overview, Role, active};
+use ringwright_term::Failure;
 
 use super::colocation::{is_promotable, top_level};
 use super::remedy::{Remedy, all, last_resorts, preference};

@@ -7,9 +7,9 @@ use anstyle::{AnsiColor, Style};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use ringwright_cib::primitive::base_id;
-use ringwright_command::{self as failure, counted};
 use ringwright_control::resources::{Changing, Cib, ClusterNode, Failure, NodeState, Resources};
 use ringwright_placement::{Options, ResourceKind, ResourceOverview, Role, overview};
+use ringwright_term::{self as failure, counted};
 
 use super::reasons;
 

@@ -22,9 +22,9 @@ pub(crate) mod verdict;
 
 use std::path::{Path, PathBuf};
 
-use ringwright_command::Failure;
 use ringwright_config::lint::Cluster;
 use ringwright_knet::Key;
+use ringwright_term::Failure;
 
 use crate::cause::Cause;
 use fact::Facts;

@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
-use ringwright_command::{width, wrapped};
+use ringwright_term::{width, wrapped};
 use serde_json::{Value, json};
 
 use super::Evidence;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use ringwright_command::{width, wrapped};
+use ringwright_term::{width, wrapped};
 use serde::Serialize;
 
 use super::case::{Case, Outage, losses};

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
 use regex::Regex;
-use ringwright_command::STDIN;
+use ringwright_term::STDIN;
 
 use super::event::LogEvent;
 use super::line::Line;

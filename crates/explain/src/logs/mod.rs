@@ -28,7 +28,7 @@ pub(crate) mod tools;
 
 use std::path::PathBuf;
 
-use ringwright_command::{Failure, File, unusable};
+use ringwright_term::{Failure, File, unusable};
 
 pub(crate) use facts::Facts;
 use input::Configuration;
@@ -50,7 +50,7 @@ pub(crate) fn read(paths: &[PathBuf]) -> Result<(Input, Vec<File>), Failure> {
             }
         }
     }
-    let mut all = ringwright_command::read(&here)?;
+    let mut all = ringwright_term::read(&here)?;
     all.append(&mut files);
     Ok((input, all))
 }

@@ -4,10 +4,10 @@ use std::io::{IsTerminal, Write};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use ringwright_command::{CONFIG_REFUSED, Failure, cluster, diagnostic, source};
 use ringwright_config::Diagnostic;
 use ringwright_config::lint::{Cluster, Finding, Rule, lint};
 use ringwright_sims::{Implementation, Setup};
+use ringwright_term::{CONFIG_REFUSED, Failure, cluster, diagnostic, source};
 
 use super::nodes::Nodes;
 use super::{ExplainArgs, Explanation, UNUSABLE, repairs, short};
@@ -17,7 +17,7 @@ use crate::evidence::{self, Evidence};
 use crate::simulate::{self, File, Question, Symptom};
 
 /// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as a whole.
-pub(super) fn files(read: &[ringwright_command::File]) -> Result<(Vec<File>, Cluster), Failure> {
+pub(super) fn files(read: &[ringwright_term::File]) -> Result<(Vec<File>, Cluster), Failure> {
     if read.is_empty() {
         return Ok((Vec::new(), Cluster::default()));
     }

@@ -16,11 +16,11 @@ use std::process::ExitCode;
 use std::str::FromStr;
 
 use ringwright::journal;
-use ringwright_command::{CONFIG_REFUSED, Failure, Outcome};
 use ringwright_config::lint::{Cluster, Rule};
 use ringwright_knet::Key;
 use ringwright_sims::timeline::{Outcome as Views, View};
 use ringwright_sims::{Implementation, UnknownImplementation};
+use ringwright_term::{CONFIG_REFUSED, Failure, Outcome};
 use ringwright_trace::{decode, html};
 
 use crate::answer::{self, Answer};
@@ -123,7 +123,7 @@ pub fn run(mut args: ExplainArgs) -> Outcome {
     explain(&args, input, &files)
 }
 
-fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_command::File]) -> Outcome {
+fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) -> Outcome {
     if input.is_empty() && files.is_empty() && !args.has_recording() {
         return Err(unusable("these files contain nothing about a cluster"));
     }

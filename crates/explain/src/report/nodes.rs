@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use ringwright_command::Failure;
 use ringwright_sims::Setup;
 use ringwright_sims::timeline::{Outcome, View};
+use ringwright_term::Failure;
 
 /// A machine and its names.
 #[derive(Debug)]

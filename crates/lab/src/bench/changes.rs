@@ -3,10 +3,10 @@
 use std::io::Write;
 use std::process::ExitCode;
 
-use ringwright_command::{Failure, Outcome, counted};
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::Site;
 use ringwright_sims::stability::{StabilityResult, StabilityTrial};
+use ringwright_term::{Failure, Outcome, counted};
 use ringwright_trace::html;
 use serde::Serialize;
 

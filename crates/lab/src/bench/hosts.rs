@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 use serde::Serialize;
 use tempfile::TempDir;
 

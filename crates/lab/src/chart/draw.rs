@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use ringwright_command::wrapped;
+use ringwright_term::wrapped;
 use ringwright_trace::escape;
 use ringwright_trace::figure::palette;
 

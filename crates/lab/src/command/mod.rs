@@ -7,7 +7,7 @@ mod replay;
 mod sim;
 
 use clap::{Parser, Subcommand};
-use ringwright_command::Outcome;
+use ringwright_term::Outcome;
 
 /// The command line. Users type `ringwright`.
 #[derive(Debug, Parser)]

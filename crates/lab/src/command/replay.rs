@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use ringwright::journal;
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 use ringwright_trace::figure;
 use ringwright_trace::html::{self, Page};
 use ringwright_trace::journal::{

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_command::Failure;
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::scenario::master1::{MASTER1, remedies};
 use ringwright_sims::scenario::{Case, Engine, Options, REPORT, Run, Scenario};
 use ringwright_sims::schedule::Plan;
 use ringwright_sims::script::{Script, Verb, text};
 use ringwright_sims::{Implementation, Settings, Setup, Step, Timeline, Turmoil, World, run};
+use ringwright_term::Failure;
 use ringwright_trace::story;
 
 use super::UNUSABLE;

@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 
 use anstyle::Style;
-use ringwright_command::wrapped;
 use ringwright_sims::Implementation;
+use ringwright_term::wrapped;
 use serde_json::json;
 
 use super::name::Named;

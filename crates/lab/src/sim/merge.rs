@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use ringwright_command::{Failure, Outcome};
+use ringwright_term::{Failure, Outcome};
 
 use super::UNUSABLE;
 use super::shard::Part as Shard;

@@ -1,10 +1,10 @@
 //! Finds scenarios and kinds of schedules by name or prefix.
 
 use ringwright_cib::near;
-use ringwright_command::Failure;
 use ringwright_sims::Implementation;
 use ringwright_sims::scenario::{self, Scenario};
 use ringwright_sims::schedule::Schedule;
+use ringwright_term::Failure;
 
 /// The numbers that scenarios had before their names, which scripts may still use.
 const NUMBERS: [(&str, &str); 17] = [

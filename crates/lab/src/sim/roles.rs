@@ -1,8 +1,8 @@
 //! Maps a scenario's three nodes to another cluster.
 
-use ringwright_command::{Failure, counted};
 use ringwright_node::NodeId;
 use ringwright_sims::script::{Script, Verb};
+use ringwright_term::{Failure, counted};
 
 /// Number of nodes in every scenario.
 const NODES: usize = 3;

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
-use ringwright_command::{Failure, Outcome};
 use ringwright_sims::scenario::Run;
+use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html::{self, Page};
 use ringwright_trace::{figure, story};
 

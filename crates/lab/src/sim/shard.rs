@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 use serde::{Deserialize, Serialize};
 
 /// Part `index` of `of`, counting from 1.

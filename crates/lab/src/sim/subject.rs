@@ -6,12 +6,12 @@ use std::io::Read;
 use std::path::Path;
 use std::time::Duration;
 
-use ringwright_command::Failure;
 use ringwright_sims::scenario::Engine;
 use ringwright_sims::scenario::master1::{MASTER1, REPORTED};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Setup};
+use ringwright_term::Failure;
 use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 

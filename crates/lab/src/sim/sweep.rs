@@ -10,10 +10,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use ringwright_command::{Failure, Outcome};
 use ringwright_sims::Timeline;
 use ringwright_sims::sweep::{Summary, Tally};
 use ringwright_sims::timeline::{Micros, Outcome as ClusterOutcome};
+use ringwright_term::{Failure, Outcome};
 use ringwright_trace::{html, story};
 use tokio::sync::oneshot;
 

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
-use ringwright_command::{Failure, Outcome, counted};
 use ringwright_sims::sweep::{Summary, Tally};
 use ringwright_sims::timeline::Outcome as ClusterOutcome;
+use ringwright_term::{Failure, Outcome, counted};
 use ringwright_trace::html::{self, Page, Share};
 use ringwright_trace::story;
 use serde::{Deserialize, Serialize};

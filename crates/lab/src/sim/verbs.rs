@@ -3,8 +3,8 @@
 use std::io::{self, Write};
 
 use anstyle::Style;
-use ringwright_command::wrapped;
 use ringwright_sims::script::VERBS;
+use ringwright_term::wrapped;
 
 const BOLD: Style = Style::new().bold();
 /// Width of the descriptions in characters.

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use pcap_file::pcap::{PcapReadError, PcapReader};
-use ringwright_command::Failure;
 use ringwright_knet::Key;
+use ringwright_term::Failure;
 
 use super::datagram::Datagram;
 use super::knet::{Found, Reader, Reading, Signal};

@@ -11,10 +11,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_command::Failure;
 use ringwright_knet::crypto::{BLOCK_LEN, KEY_LEN_MAX};
 use ringwright_knet::packet::{Body, Data, PING_LEN, Packet, Ping, Probe};
 use ringwright_knet::{DropReason, Hash, Inbox, Key, Opener, Received, Suite, compress};
+use ringwright_term::Failure;
 use ringwright_totem::NodeId;
 use ringwright_totem::wire::{MAGIC, VERSION};
 

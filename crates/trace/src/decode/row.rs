@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use ringwright_command::{width, wrapped};
+use ringwright_term::{width, wrapped};
 
 /// Width of the summary in columns, and of the names of its rows.
 const WIDTH: usize = 80;

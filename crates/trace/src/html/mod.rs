@@ -5,8 +5,8 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use ringwright_command::Failure;
 use ringwright_sims::Timeline;
+use ringwright_term::Failure;
 
 use crate::escape;
 use crate::figure;

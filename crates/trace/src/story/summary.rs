@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_command::counted;
 use ringwright_sims::Timeline;
 use ringwright_sims::host::Cause;
 use ringwright_sims::timeline::View;
+use ringwright_term::counted;
 
 use super::stretch::name;
 use super::words::{software, state};

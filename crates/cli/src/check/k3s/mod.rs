@@ -13,8 +13,8 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use ringwright_command::{Outcome, counted};
 use ringwright_config::Severity;
+use ringwright_term::{Outcome, counted};
 
 use super::explain::colour;
 use read::{Server, plain, servers};

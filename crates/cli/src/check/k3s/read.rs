@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ringwright_cib::crm::{Words, statements};
-use ringwright_command::{Failure, File, unusable};
+use ringwright_term::{Failure, File, unusable};
 use yaml_rust2::{Yaml, YamlLoader};
 
 use crate::check::sanitized;
@@ -77,13 +77,13 @@ fn drop_ins(path: &Path) -> Result<Vec<File>, Failure> {
     };
     let mut paths: Vec<_> = entries.map(|entry| entry.path()).filter(is_yaml).collect();
     paths.sort();
-    ringwright_command::read(&paths)
+    ringwright_term::read(&paths)
 }
 
 /// Reads the servers' files. `config.yaml` and `k3s.service` in the same directory are one server's.
 pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
     let mut servers: Vec<(Option<PathBuf>, Server)> = Vec::new();
-    for file in ringwright_command::read(&found(given)?)? {
+    for file in ringwright_term::read(&found(given)?)? {
         let path = Path::new(&file.name);
         let is_own = FILE_NAMES.iter().any(|own| path.ends_with(own));
         let directory = path.parent().filter(|_| is_own).map(Path::to_owned);
@@ -179,7 +179,7 @@ impl Server {
         let beside = PathBuf::from(format!("{}.env", path.display()));
         if beside.is_file() {
             server.has_more = false;
-            let files = ringwright_command::read(&[beside])?;
+            let files = ringwright_term::read(&[beside])?;
             more.extend(
                 files
                     .iter()

@@ -15,7 +15,7 @@ fn explain(fault: &str, ends: &[&str]) -> Vec<Answer> {
     files.retain(|file| ends.iter().any(|end| file.to_string_lossy().ends_with(end)));
     files.sort();
     let (input, files) = read(&files).expect("files");
-    answers(input, &ringwright_command::cluster(&files))
+    answers(input, &ringwright_term::cluster(&files))
 }
 
 /// Checks the first answer, and that its advice lacks a text.

@@ -32,7 +32,7 @@ fn faults() -> impl Iterator<Item = (PathBuf, [&'static str; 3])> {
 
 fn answers_for(files: &[PathBuf]) -> Vec<Answer> {
     let (input, files) = read(files).expect("files");
-    answers(input, &ringwright_command::cluster(&files))
+    answers(input, &ringwright_term::cluster(&files))
 }
 
 pub(super) fn first(answers: &[Answer]) -> &str {

@@ -7,9 +7,9 @@ mod table;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use ringwright_command::{Failure, Outcome};
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Fault, Measurement, Site, Trial};
+use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html;
 use serde::Serialize;
 

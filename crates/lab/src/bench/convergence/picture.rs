@@ -1,8 +1,8 @@
 //! Draws the measurements over the number of nodes.
 
-use ringwright_command::counted;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::Fault;
+use ringwright_term::counted;
 
 use super::formula::{self, Prediction};
 use super::{Cell, Cells, Line, Options, Parameters};

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::formula::{self, Prediction};
 use super::{Cell, Cells, Options, Parameters};

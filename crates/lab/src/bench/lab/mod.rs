@@ -9,10 +9,10 @@ use std::process::ExitCode;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::unistd::geteuid;
-use ringwright_command::{Failure, Outcome};
 use ringwright_knet::Key;
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::Fault;
+use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html;
 use serde::Serialize;
 

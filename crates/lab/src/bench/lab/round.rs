@@ -4,10 +4,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::Signal;
-use ringwright_command::Failure;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::Fault;
+use ringwright_term::Failure;
 
 use super::Program;
 use super::wire::Wire;

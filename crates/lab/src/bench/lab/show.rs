@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
-use ringwright_command::Failure;
 use ringwright_sims::convergence::Fault;
+use ringwright_term::Failure;
 
 use super::{FAULTS, Options, Program, Run};
 use crate::bench::sample::Sample;

@@ -21,10 +21,10 @@ use nix::sys::socket::{
     setsockopt, socket, sockopt,
 };
 use nix::sys::time::TimeSpec;
-use ringwright_command::Failure;
 use ringwright_knet::packet::{Body, Packet};
 use ringwright_knet::{Key, Opener};
 use ringwright_node::RingId;
+use ringwright_term::Failure;
 use ringwright_totem::wire::{ENCAPSULATED, Frame};
 
 /// Totem's port on the hosts: corosync's default.

@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright::from_conf::settings;
 use ringwright::{Driver, FileStore, Node};
-use ringwright_command::{Failure, Outcome};
 use ringwright_node::group::Event;
 use ringwright_node::{GroupName, Node as Core, NodeId};
+use ringwright_term::{Failure, Outcome};
 use tokio::sync::watch;
 use tokio::time;
 

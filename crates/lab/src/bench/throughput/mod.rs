@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::unistd::geteuid;
-use ringwright_command::{Failure, Outcome};
+use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html;
 use serde::Serialize;
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-use ringwright_command::Failure;
+use ringwright_term::Failure;
 
 use super::{Limits, Options, Ring, Run};
 use crate::bench::sample::{Sample, float};

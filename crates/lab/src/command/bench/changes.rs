@@ -1,7 +1,7 @@
 //! `ringwright bench changes`.
 
 use clap::Args;
-use ringwright_command::Outcome;
+use ringwright_term::Outcome;
 
 use crate::bench::{Sweep, changes};
 

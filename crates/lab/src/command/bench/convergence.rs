@@ -1,8 +1,8 @@
 //! `ringwright bench convergence`.
 
 use clap::Args;
-use ringwright_command::Outcome;
 use ringwright_sims::convergence::Fault;
+use ringwright_term::Outcome;
 
 use crate::bench::{Sweep, convergence};
 

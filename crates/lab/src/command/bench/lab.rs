@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use ringwright_command::Outcome;
+use ringwright_term::Outcome;
 
 use crate::bench::hosts::Transport;
 use crate::bench::lab;

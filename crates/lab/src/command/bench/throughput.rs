@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use ringwright_command::Outcome;
 use ringwright_node::{NodeId, PAYLOAD_MAX};
+use ringwright_term::Outcome;
 
 use crate::bench::hosts::Transport;
 use crate::bench::throughput::{self, load, plain};
