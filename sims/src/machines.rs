@@ -1,7 +1,6 @@
 //! Assigns a cluster's files to its machines.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::net::IpAddr;
 
 use ringwright_config::{Config, parse};
@@ -22,15 +21,21 @@ pub struct File {
 }
 
 /// The reason why files don't describe a cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FilesError {
     /// No file was given.
+    #[error("no file")]
     None,
     /// The files don't describe any machines.
+    #[error("{0}")]
     Setup(SetupError),
     /// There is only one node, which can't split.
+    #[error(
+        "only one node, which cannot split: give the file that lists all nodes, or each node's own"
+    )]
     OneNode,
     /// There are more files than nodes.
+    #[error("{files} files for {nodes} nodes: give one file, or one for each node")]
     TooMany {
         /// The number of files.
         files: usize,
@@ -38,34 +43,12 @@ pub enum FilesError {
         nodes: usize,
     },
     /// There are more nodes than [`NODES_MAX`].
+    #[error("{0} nodes: at most {NODES_MAX} are simulated")]
     TooManyNodes(usize),
 }
 
 /// The maximum number of nodes; simulating every class of fault takes too long for more.
 pub const NODES_MAX: usize = 32;
-
-impl fmt::Display for FilesError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::None => f.write_str("no file"),
-            Self::Setup(error) => error.fmt(f),
-            Self::OneNode => f.write_str(
-                "only one node, which cannot split: give the file that lists all nodes, or each node's own",
-            ),
-            Self::TooMany { files, nodes } => {
-                write!(
-                    f,
-                    "{files} files for {nodes} nodes: give one file, or one for each node"
-                )
-            }
-            Self::TooManyNodes(nodes) => {
-                write!(f, "{nodes} nodes: at most {NODES_MAX} are simulated")
-            }
-        }
-    }
-}
-
-impl std::error::Error for FilesError {}
 
 impl Setup {
     /// Creates the machines of a cluster from one file for all of them, or from several. A file belongs to the node whose address

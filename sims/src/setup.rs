@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -116,31 +115,22 @@ pub struct Setup {
 }
 
 /// The reason why a file doesn't describe any machines.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SetupError {
     /// No node of the nodelist has an address.
+    #[error(
+        "no node with an address: the nodelist needs a `node` for each machine, with its `ring0_addr` and `nodeid`"
+    )]
     NoNodes,
     /// The nodes have addresses, but no ids.
+    #[error(
+        "the nodes have no `nodeid`, which is only optional with IPv4 addresses and without knet"
+    )]
     NoIds,
     /// Two nodes have this id.
+    #[error("node {0} is in the nodelist twice")]
     Twice(NodeId),
 }
-
-impl fmt::Display for SetupError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoNodes => f.write_str(
-                "no node with an address: the nodelist needs a `node` for each machine, with its `ring0_addr` and `nodeid`",
-            ),
-            Self::NoIds => f.write_str(
-                "the nodes have no `nodeid`, which is only optional with IPv4 addresses and without knet",
-            ),
-            Self::Twice(node) => write!(f, "node {node} is in the nodelist twice"),
-        }
-    }
-}
-
-impl std::error::Error for SetupError {}
 
 impl Setup {
     /// Creates the machines described by a corosync.conf: one per node, with that node's address on its interface, the same file,

@@ -1,6 +1,5 @@
 //! A handle to a running node.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -21,43 +20,30 @@ use crate::sessions::{self, Member};
 use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
 
 /// Why a node refuses a request.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum Refused {
     /// The node has not started yet: it is waiting for its address to be on this machine.
+    #[error("the node has not started: its address is not on this machine yet")]
     NotStarted,
     /// The node rejected the request; nothing changed.
+    #[error("{0}")]
     Rejected(Rejected),
     /// The process group's name is longer than 127 bytes.
+    #[error("the group's name is longer than 127 bytes")]
     GroupName,
     /// The new configuration lists this node without an address; nothing changed.
+    #[error("the configuration has no address for node {0}")]
     NoAddress(NodeId),
     /// The node is from a [`Builder`], so its cluster agrees on its configuration: see [`Node::add_peer`].
+    #[error("the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`")]
     Built,
     /// The change failed.
+    #[error("{0}")]
     Change(ChangeError),
     /// The node has ended.
+    #[error("{0}")]
     Ended(Ended),
 }
-
-impl fmt::Display for Refused {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NotStarted => {
-                f.write_str("the node has not started: its address is not on this machine yet")
-            }
-            Self::Rejected(rejected) => rejected.fmt(f),
-            Self::GroupName => f.write_str("the group's name is longer than 127 bytes"),
-            Self::NoAddress(node) => write!(f, "the configuration has no address for node {node}"),
-            Self::Built => f.write_str(
-                "the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`",
-            ),
-            Self::Change(error) => error.fmt(f),
-            Self::Ended(ended) => ended.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for Refused {}
 
 /// A handle to a running node. Clones refer to the same node; when the last one and all sessions are dropped, it leaves cleanly.
 #[derive(Clone, Debug)]

@@ -1,7 +1,6 @@
 //! A local process in a process group.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -16,27 +15,18 @@ use crate::request::{LONG, Payload, SessionRequest};
 use crate::sessions::{Delivery, Dropped, Member, SessionEnded, Shared};
 
 /// Why a message was not sent.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum SendError {
     /// The message is longer than [`PAYLOAD_MAX`]. The session continues.
+    #[error("a payload of {len} bytes, more than {PAYLOAD_MAX}")]
     TooLong {
         /// Length in bytes.
         len: usize,
     },
     /// The session has ended.
+    #[error("{0}")]
     Ended(SessionEnded),
 }
-
-impl fmt::Display for SendError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLong { len } => write!(f, "a payload of {len} bytes, more than {PAYLOAD_MAX}"),
-            Self::Ended(ended) => ended.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for SendError {}
 
 /// The sending half of a session; clones send to the same group as the same process.
 #[derive(Clone, Debug)]

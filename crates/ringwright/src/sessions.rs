@@ -1,7 +1,6 @@
 //! Delivers group events to local sessions.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::iter::repeat_n;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -20,32 +19,22 @@ pub const SESSION_EVENTS_MAX: usize = 8192;
 pub const SESSION_BYTES_MAX: usize = 16 << 20;
 
 /// Why a session can no longer send or receive.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SessionEnded {
     /// The session left the group.
+    #[error("the process left the group")]
     Left,
     /// More than [`SESSION_EVENTS_MAX`] events or [`SESSION_BYTES_MAX`] bytes were unread: it was removed from the group.
+    #[error(
+        "the process was removed from the group: more than {SESSION_EVENTS_MAX} events or \
+                 {SESSION_BYTES_MAX} bytes were unread"
+    )]
     TooSlow,
     /// The node has ended.
+    #[error("{0}")]
     Node(Ended),
 }
-
-impl fmt::Display for SessionEnded {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Left => f.write_str("the process left the group"),
-            Self::TooSlow => write!(
-                f,
-                "the process was removed from the group: more than {SESSION_EVENTS_MAX} events or \
-                 {SESSION_BYTES_MAX} bytes were unread"
-            ),
-            Self::Node(ended) => ended.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for SessionEnded {}
 
 /// A local process in a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

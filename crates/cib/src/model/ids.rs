@@ -4,7 +4,6 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
-use core::fmt;
 
 use super::{
     Cib, Constraint, Expression, NvSet, Operation, Primitive, Resource, ResourceSet, Rule,
@@ -12,39 +11,25 @@ use super::{
 use crate::xml::Attrs;
 
 /// Why a cluster information base could not be built.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BuildError {
     /// The id is not valid in XML: it must start with a letter or `_`, and consist of letters, digits, `-`, `_` and `.`.
+    #[error("`{0}` is not a valid XML id")]
     InvalidId(String),
     /// Two elements have the same id.
+    #[error("the id `{0}` is used twice")]
     DuplicateId(String),
     /// A constraint, a tag or a history refers to a resource that does not exist.
+    #[error("there is no resource `{0}`")]
     UnknownResource(String),
     /// A constraint, a state or a history refers to a node that does not exist.
+    #[error("there is no node `{0}`")]
     UnknownNode(String),
     /// The agent of this resource is not written as `CLASS:TYPE` or `CLASS:PROVIDER:TYPE`.
+    #[error("the agent of `{0}` is not CLASS:TYPE or CLASS:PROVIDER:TYPE")]
     InvalidAgent(String),
 }
-
-impl fmt::Display for BuildError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::InvalidId(id) => write!(f, "`{id}` is not a valid XML id"),
-            Self::DuplicateId(id) => write!(f, "the id `{id}` is used twice"),
-            Self::UnknownResource(id) => write!(f, "there is no resource `{id}`"),
-            Self::UnknownNode(name) => write!(f, "there is no node `{name}`"),
-            Self::InvalidAgent(id) => {
-                write!(
-                    f,
-                    "the agent of `{id}` is not CLASS:TYPE or CLASS:PROVIDER:TYPE"
-                )
-            }
-        }
-    }
-}
-
-impl core::error::Error for BuildError {}
 
 /// Assigns an id to every element of the configuration and the transient attributes that lacks one, and checks existing ids.
 pub(super) fn assign(cib: &mut Cib) -> Result<(), BuildError> {

@@ -91,28 +91,19 @@ impl PartialEq for StoredCib {
 impl Eq for StoredCib {}
 
 /// Reason why stored bytes aren't a [`StoredCib`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Damaged {
     /// The last line, with the ring and the digest, is missing: the end was cut off, or something else wrote the file.
+    #[error("the last line, which holds the digest, is missing")]
     NoSeal,
     /// The digest doesn't match.
+    #[error("digest mismatch: the file is corrupt")]
     Digest,
     /// The content isn't a CIB.
+    #[error("{0}")]
     Cib(Diagnostic),
 }
-
-impl fmt::Display for Damaged {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoSeal => f.write_str("the last line, which holds the digest, is missing"),
-            Self::Digest => f.write_str("digest mismatch: the file is corrupt"),
-            Self::Cib(diagnostic) => diagnostic.fmt(f),
-        }
-    }
-}
-
-impl core::error::Error for Damaged {}
 
 /// Configuration of a new cluster, as written by `pcs cluster setup`: stickiness 1 keeps resources from moving because others do.
 const EMPTY: &str = "<cib admin_epoch=\"0\" epoch=\"0\" num_updates=\"0\" validate-with=\"pacemaker-3.9\">\

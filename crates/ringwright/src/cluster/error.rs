@@ -1,42 +1,25 @@
 //! Errors of calls about peers, leaders and shards.
 
-use std::fmt;
-
 use crate::Refused;
 use crate::replica::{ApplyError, OpenError, Waiting};
 
 /// Why a call about peers, leaders or shards has failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
     /// The call can't work, for this reason. Nothing was changed.
+    #[error("{0}")]
     Refused(String),
     /// No majority of the voters serves. Nothing was changed.
+    #[error("no majority of the voters is reachable: nothing was changed{0}")]
     Unavailable(Waiting),
     /// The change isn't complete yet. It may be later, and the call may be repeated.
+    #[error("timeout: the change isn't complete, but may be later{0}")]
     Unknown(Waiting),
     /// The node has ended, or no longer belongs to the cluster, for this reason.
+    #[error("this node is out of the cluster: {0}")]
     Ended(String),
 }
-
-impl fmt::Display for ClusterError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(why) => f.write_str(why),
-            Self::Unavailable(waiting) => write!(
-                f,
-                "no majority of the voters is reachable: nothing was changed{waiting}"
-            ),
-            Self::Unknown(waiting) => write!(
-                f,
-                "timeout: the change isn't complete, but may be later{waiting}"
-            ),
-            Self::Ended(why) => write!(f, "this node is out of the cluster: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for ClusterError {}
 
 impl From<ApplyError> for ClusterError {
     fn from(error: ApplyError) -> Self {

@@ -10,40 +10,33 @@ use ringwright_replica::{Obstacle, Status};
 use crate::Refused;
 
 /// Why a replica can't start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
     /// The node refuses it, for example because it already has a replica of that name.
+    #[error("{0}")]
     Refused(Refused),
     /// Neither the node nor the replica has a directory, and it wasn't asked to be [in memory](super::Replication::in_memory).
+    #[error(
+        "the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"
+    )]
     NoDirectory,
     /// Another process, or another replica of this one, has locked this file.
+    #[error("{} is locked: the replica already runs, probably in another process", .0.display())]
     Locked(PathBuf),
     /// This directory or file can't be read or written.
+    #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
     /// The stored state can't be loaded as this type.
+    #[error("{0}")]
     State(io::Error),
     /// The initial state can't be encoded and decoded again: see [`State`](super::State).
+    #[error("the state's type cannot be encoded and decoded again")]
     Unencodable,
     /// A backup can't be restored, because the replica already has this log.
+    #[error("a backup is only restored into an empty replica, but {} has commands", .0.display())]
     NotEmpty(PathBuf),
 }
-
-impl fmt::Display for OpenError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(refused) => refused.fmt(f),
-            Self::NoDirectory => f.write_str("the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"),
-            Self::Locked(path) => write!(f, "{} is locked: the replica already runs, probably in another process", path.display()),
-            Self::Store(path, error) => write!(f, "{}: {error}", path.display()),
-            Self::State(error) => error.fmt(f),
-            Self::Unencodable => f.write_str("the state's type cannot be encoded and decoded again"),
-            Self::NotEmpty(path) => write!(f, "a backup is only restored into an empty replica, but {} has commands", path.display()),
-        }
-    }
-}
-
-impl std::error::Error for OpenError {}
 
 /// The nodes and the obstacle that held a replica up when a call timed out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -84,43 +77,28 @@ pub(crate) fn list(nodes: &BTreeSet<u32>) -> String {
 }
 
 /// Why a call of a replica failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApplyError {
     /// No majority of the voters serves. The command was not applied, and never will be.
+    #[error("no majority of the replicas is reachable: nothing was changed{0}")]
     Unavailable(Waiting),
     /// The reply timed out. The command may have been applied, or may be later.
+    #[error("timeout: the command may have been applied, or may be later{0}")]
     Unknown(Waiting),
     /// `apply` has panicked, and all replicas have skipped the command.
+    #[error("the command has panicked, and was skipped")]
     Panicked,
     /// The command's term is over. The command was not applied, and never will be.
+    #[error("this node's term is over: nothing was changed")]
     Deposed,
     /// The command can't be encoded and decoded again, and was not applied; or it was, and the same holds for its reply.
+    #[error("the command or its reply cannot be encoded")]
     Unreadable,
     /// The call makes no sense now, for this reason. Nothing was changed.
+    #[error("{0}")]
     Refused(String),
     /// The replica has ended, for this reason. The command may have been applied.
+    #[error("the replica has ended: {0}")]
     Ended(String),
 }
-
-impl fmt::Display for ApplyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unavailable(waiting) => write!(
-                f,
-                "no majority of the replicas is reachable: nothing was changed{waiting}"
-            ),
-            Self::Unknown(waiting) => write!(
-                f,
-                "timeout: the command may have been applied, or may be later{waiting}"
-            ),
-            Self::Panicked => f.write_str("the command has panicked, and was skipped"),
-            Self::Deposed => f.write_str("this node's term is over: nothing was changed"),
-            Self::Unreadable => f.write_str("the command or its reply cannot be encoded"),
-            Self::Refused(why) => f.write_str(why),
-            Self::Ended(why) => write!(f, "the replica has ended: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for ApplyError {}
