@@ -14,16 +14,16 @@ docs/PERFORMANCE.md.
 import argparse
 import os
 import re
-import signal
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from contextlib import suppress
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent.parent
+sys.path.append(str(Path(__file__).resolve().parent.parent))
+from hosts import ROOT, Hosts, conf, ringwright, until
+
 LAB = os.environ.get("LAB", "clients")
 NODES = (1, 2, 3)
 LIBRARIES = ("cfg", "cmap", "cpg", "quorum", "votequorum")
@@ -36,54 +36,30 @@ CIB = """<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.7" epoch="1" n
 </cluster_property_set></crm_config><nodes/><resources/><constraints/></configuration><status/></cib>"""
 
 
-def until(what, probe, limit=60):
-    """Returns the seconds until `probe` is true."""
-    start = time.monotonic()
-    while not probe():
-        if time.monotonic() - start > limit:
-            sys.exit(f"timed out: {what}")
-        time.sleep(0.1)
-    return time.monotonic() - start
-
-
-class Ring:
+class Ring(Hosts):
     """Three hosts in one ring."""
 
     def __init__(self, daemon, client):
-        self.daemon, self.client = daemon, client
-        self.directory = {node: Path(self.run("dir", node).strip()) for node in NODES}
-
-    def __enter__(self):
-        self.run("up", len(NODES))
-        nodes = "".join(f" node {{\n  ring0_addr: 192.168.56.{node + 1}\n  nodeid: {node}\n  name: n{node}\n }}\n" for node in NODES)
+        super().__init__(LAB, len(NODES))
+        self.client = client
+        self.configure_all(NODES, conf([f"n{it}" for it in NODES], "cluster_name: clients"))
         for node in NODES:
             # As on a real host; otherwise the clients' rings would be files on a disk.
-            subprocess.run(["mount", "-t", "tmpfs", "shm", self.directory[node] / "shm"], check=True)
-            (self.directory[node] / "etc/corosync.conf").write_text(
-                "totem {\n version: 2\n cluster_name: clients\n}\nquorum {\n provider: corosync_votequorum\n}\n"
-                f"nodelist {{\n{nodes}}}\nlogging {{\n to_stderr: yes\n to_syslog: no\n}}\n")
-            self.run("start", node, "daemon", *self.daemon)
-        return self
+            self.run("exec", node, "mount", "-t", "tmpfs", "shm", "/dev/shm")
+            self.start(node, "daemon", *daemon)
 
-    def __exit__(self, *_):
-        for node in NODES:
-            subprocess.run(["umount", "--lazy", self.directory[node] / "shm"], check=False)
-        self.run("down")
-
-    def run(self, *words, check=True):
-        command = [ROOT / ".ci/hosts", *map(str, words)]
-        errors = None if check else subprocess.DEVNULL
-        return subprocess.run(command, env={**os.environ, "LAB": LAB}, check=check, stdout=subprocess.PIPE, stderr=errors, text=True).stdout
+    def run(self, *words):
+        return self.result(*words).stdout
 
     def ask(self, node, *command):
-        return self.run("exec", node, *command, check=False)
+        return self.result("exec", node, *command, check=False).stdout
 
     def numbers(self, *words):
         return [float(word) for word in self.run("exec", 1, "timeout", 60, self.client, *words).split()]
 
     def cpu_share(self, seconds):
         """Returns the percentage of a core that the first daemon uses."""
-        tasks = Path("/proc", (self.directory[1] / "daemon.pid").read_text().strip(), "task")
+        tasks = Path(f"/proc/{self.pid(1, 'daemon')}/task")
         ran = lambda: sum(int(it.read_text().split()[0]) for it in tasks.glob("*/schedstat"))
         before = ran()
         time.sleep(seconds)
@@ -110,7 +86,7 @@ def cost(ring, _):
 def idle(ring, _):
     alone = ring.cpu_share(3)
     ring.run("start", 1, "idle", ring.client, "idle", 1000)
-    log = ring.directory[1] / "idle.log"
+    log = ring.dir(1) / "idle.log"
     until("the clients are connected", lambda: log.exists() and log.read_text())
     if log.read_text() != "connected\n":
         sys.exit(log.read_text())
@@ -121,7 +97,7 @@ def idle(ring, _):
 def pacemaker(ring, options):
     count = options.resources
     for node in NODES:
-        (ring.directory[node] / "pcmk/cib/cib.xml").write_text(CIB)
+        (ring.dir(node) / "pcmk/cib/cib.xml").write_text(CIB)
         ring.run("exec", node, "chown", "hacluster:haclient", "/var/lib/pacemaker/cib/cib.xml")
         ring.run("start", node, "pacemaker", "pacemakerd", "-f")
     until("all nodes are online", lambda: "Online: [ n1 n2 n3 ]" in ring.ask(1, "crm_mon", "-1"))
@@ -130,20 +106,17 @@ def pacemaker(ring, options):
     resources.write_text("<resources>" + "".join(
         f'<primitive id="d{it}" class="ocf" provider="pacemaker" type="Dummy"/>' for it in range(count)) + "</resources>")
     # The agent's files are cheap to watch; asking Pacemaker would slow it down.
-    all_run = lambda nodes: len({it.name for node in nodes for it in (ring.directory[node] / "run").glob("Dummy-*.state")}) == count
+    all_run = lambda nodes: len({it.name for node in nodes for it in (ring.dir(node) / "run").glob("Dummy-*.state")}) == count
     is_idle = lambda: "S_IDLE" in ring.ask(coordinator, "sh", "-c", f"crmadmin -S n{coordinator} 2>&1")
     until("Pacemaker is idle", is_idle)
     ring.run("exec", coordinator, "cibadmin", "--create", "--scope", "resources", "--xml-file", resources)
     started = until("all resources run", lambda: all_run(NODES), options.limit)
     until("Pacemaker is idle", is_idle, options.limit)
     victim, *others = sorted(NODES, key=lambda node: node == coordinator)
-    pids = subprocess.run(["ip", "netns", "pids", f"{LAB}-{victim}"], check=True, stdout=subprocess.PIPE).stdout
     # A dead machine doesn't even refuse datagrams.
     killed = time.monotonic()
     ring.run("cut", victim)
-    for pid in pids.split():
-        with suppress(ProcessLookupError):
-            os.kill(int(pid), signal.SIGKILL)
+    ring.run("signal", victim, "KILL")
     until("all resources run again", lambda: all_run(others), options.limit)
     recovered = time.monotonic() - killed
     return {f"Pacemaker starts {count} resources, s": started, "Pacemaker recovers from a killed node, s": recovered}
@@ -188,10 +161,7 @@ def main():
     options = parser.parse_args()
     if not set(options.parts) <= set(PARTS):
         parser.error(f"the parts are {', '.join(PARTS)}")
-    program = os.environ.get("RINGWRIGHT")
-    if not program:
-        subprocess.run(["cargo", "build", "--release", "--quiet", "--locked"], cwd=ROOT, check=True)
-        program = ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release/ringwright"
+    program = ringwright()
     with tempfile.TemporaryDirectory() as work:
         client = Path(work, "client")
         source = Path(__file__).with_name("client.c")

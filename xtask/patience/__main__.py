@@ -22,10 +22,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parent.parent / "faults"))
 
-from bench import CLONE_NEWNS, COROSYNC, FAULTS, LIBC, RINGS, Fault, Shape, call, serve
-from cluster import ROOT
+sys.path.append(str(Path(__file__).resolve().parent.parent))
+from bench import CLONE_NEWNS, COROSYNC, FAULTS, RINGS, Fault, Shape, call, serve
+from hosts import LIBC, ROOT, program as hosts_program, remove
 from verdict import BROKEN, BYSTANDER, OTHERS, Trial, charges, firsts
 
 SHAPES = [(hosts, transport, parity) for parity in (0, 1) for transport in ("udpu", "knet") for hosts in (3, 4, 5)]
@@ -177,13 +177,14 @@ def cell(trials, ring):
 
 def main():
     options = read_options()
-    missing = [it for it in ("corosync", "ip", "setpriv") if not shutil.which(it)]
+    missing = [it for it in ("corosync", "ip") if not shutil.which(it)]
     if os.geteuid() != 0 or missing:
         sys.exit(f"needs root, and {' '.join(missing) or 'nothing else'}")
     command = program(options)
+    os.environ["HOSTS"] = hosts_program()
     faults = [draw(options, it) for it in ([options.fault] if options.fault else range(1, options.faults + 1))]
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))
-    # The hosts exist only in this process's mounts, so they end with it. No daemon waits for a disk.
+    # The hosts exist only in this process's mounts. No daemon waits for a disk.
     directory = tempfile.mkdtemp(prefix="patience-")
     os.makedirs("/run/netns", exist_ok=True)
     call(LIBC.unshare(CLONE_NEWNS))
@@ -202,7 +203,9 @@ def main():
             bench.kill()
         for log in Path(directory).glob("*/*/daemon.log") if options.keep_logs else []:
             os.makedirs(options.keep_logs, exist_ok=True)
-            shutil.copy(log, f"{options.keep_logs}/{log.parent.parent.name}-n{log.parent.name}.log")
+            shutil.copy(log, f"{options.keep_logs}/{log.parent.parent.name.removeprefix('clusterlab-')}-n{log.parent.name}.log")
+        for hub in Path("/run/netns").glob("*-hub"):
+            remove(hub.name.removesuffix("-hub"))
         subprocess.run(["umount", "--lazy", directory], check=True)
         os.rmdir(directory)
 

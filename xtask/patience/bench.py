@@ -18,13 +18,11 @@ import struct
 import subprocess
 import time
 from contextlib import suppress
-from pathlib import Path
 from typing import NamedTuple
 
-from cluster import HOSTS, NET4
+from hosts import ENCRYPTED, LIBC, NET4, Hosts, conf as any_conf
 
-LIBC = ctypes.CDLL(None, use_errno=True)
-CLONE_NEWNS, CLONE_NEWNET, PR_SET_PDEATHSIG = 0x20000, 0x40000000, 1
+CLONE_NEWNS, PR_SET_PDEATHSIG = 0x20000, 1
 ETH_P_ALL, SOL_PACKET, PACKET_VNET_HDR, PACKET_IGNORE_OUTGOING, SIOCSIFFLAGS = 3, 263, 15, 23, 0x8914
 # A frame follows a header of 10 bytes that keeps its offloads. The last byte of its destination is a host's number.
 DESTINATION = 10 + 5
@@ -92,31 +90,27 @@ def call(result):
 
 
 def corosync_conf(shape, keys):
-    nodes = "".join(f" node {{\n  ring0_addr: {NET4}.{it + 1}\n  name: n{it}\n  nodeid: {it}\n }}\n"
-                    for it in range(1, shape.hosts + 1))
-    crypto = ["crypto_cipher: aes256", "crypto_hash: sha256"] * (shape.transport == "knet")
-    totem = ["version: 2", "cluster_name: patience", f"transport: {shape.transport}", f"token: {shape.token_key}", *crypto, *keys]
-    return ("totem {\n" + "".join(f" {it}\n" for it in totem) + "}\n"
-            f"quorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n{nodes}}}\nsystem {{\n sched_rr: no\n}}\n"
-            "logging {\n to_stderr: yes\n to_logfile: no\n to_syslog: no\n timestamp: hires\n}\n")
+    transport = ENCRYPTED if shape.transport == "knet" else [f"transport: {shape.transport}"]
+    names = [f"n{it}" for it in range(1, shape.hosts + 1)]
+    return any_conf(names, "cluster_name: patience", *transport, f"token: {shape.token_key}", *keys, more="system {\nsched_rr: no\n}\n")
 
 
 class Node:
     """A host's daemon, and what its log has said so far."""
 
-    def __init__(self, number, command, env):
-        self.number, self.env = number, env
-        self.log = Path(env["LAB_DIR"], str(number), "daemon.log")
+    def __init__(self, number, command, hosts):
+        self.number, self.hosts = number, hosts
+        self.log = hosts.dir(number) / "daemon.log"
         self.log.touch()
         self.reader, self.rest = self.log.open(errors="replace"), ""
-        self.command = ["setpriv", "--pdeathsig", "KILL", str(HOSTS), "exec", str(number), *command]
+        self.command = ["env", "TZ=UTC", *command]
         self.process, self.members, self.losses = None, 0, []
 
     def start(self):
         # All daemons make their first start at once: in real time they would stop the machine.
         priority = ["chrt", "--rr", str(STARTING)] if self.process else ["nice", "-n", "-20"]
         with self.log.open("a") as log:
-            self.process = subprocess.Popen(priority + self.command, env=self.env, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = self.hosts.spawn(self.number, priority + self.command, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def kill(self):
         self.process.kill()
@@ -146,25 +140,20 @@ class Node:
 
 class Ring:
     def __init__(self, name, directory, commands, conf):
-        env = {**os.environ, "LAB": name, "LAB_DIR": f"{directory}/{name}", "TZ": "UTC"}
-        numbers = range(1, len(commands) + 1)
-        subprocess.run([HOSTS, "up", str(len(commands))], env=env, check=True)
+        os.environ["LAB_DIR"] = directory
+        hosts, numbers = Hosts(name, len(commands)), range(1, len(commands) + 1)
+        hosts.configure_all(numbers, conf)
         self.ip(f"{name}-hub", ["link del br0"])
         for it in numbers:
             # ARP would prolong some outages by up to a second, by chance.
             neighbours = [f"neigh add {NET4}.{to + 1} lladdr 02:00:00:00:00:0{to} dev eth0" for to in numbers if to != it]
             self.ip(f"{name}-{it}", [f"link set eth0 address 02:00:00:00:00:0{it}", *neighbours])
-            Path(env["LAB_DIR"], f"{it}/etc/corosync.conf").write_text(conf)
-            Path(env["LAB_DIR"], f"{it}/etc/authkey").write_bytes(b"k" * 256)
-            Path(env["LAB_DIR"], f"{it}/etc/authkey").chmod(0o400)
-        with open("/proc/self/ns/net") as home, open(f"/run/netns/{name}-hub") as hub:
-            call(LIBC.setns(hub.fileno(), CLONE_NEWNET))
+        with hosts.network("hub"):
             self.ports = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(ETH_P_ALL))
-            call(LIBC.setns(home.fileno(), CLONE_NEWNET))
         self.ports.setsockopt(SOL_PACKET, PACKET_VNET_HDR, 1)
         self.ports.setsockopt(SOL_PACKET, PACKET_IGNORE_OUTGOING, 1)
         self.ports.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
-        self.nodes = {it: Node(it, command, env) for it, command in zip(numbers, commands)}
+        self.nodes = {it: Node(it, command, hosts) for it, command in zip(numbers, commands)}
         # The current fault, when it began, and when a log last spoke of the membership.
         self.fault, self.began, self.changed = None, 0.0, 0.0
 

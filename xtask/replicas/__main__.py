@@ -9,7 +9,7 @@ before it is acknowledged. Ringwright is `crates/ringwright/examples/map.rs`, et
 same clients (`load`), in turn. Beside them: a server that answers without storing anything, and ringwright and openraft with their callers
 in one process. --docs updates docs/PERFORMANCE.md.
 
---faults runs the map on three hosts of `.ci/hosts` under random kills, pauses, cuts and power-offs, and checks that every acknowledged
+--faults runs the map on three hosts of the testbed under random kills, pauses, cuts and power-offs, and checks that every acknowledged
 command is there, once. It needs root. --sabotage loses or repeats commands on purpose, so the run must fail.
 """
 
@@ -26,6 +26,7 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parent.parent))
 import faults
 
 ROOT = Path(__file__).resolve().parent.parent.parent

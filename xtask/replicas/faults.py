@@ -6,18 +6,17 @@ number of commands that it has applied. So after a round, the revision must have
 
 import asyncio
 import collections
-import ctypes
 import os
 import random
 import shutil
 import signal
 import socket
-import subprocess
 import tempfile
 import time
 from pathlib import Path
 
-HOSTS = Path(__file__).resolve().parent.parent.parent / ".ci/hosts"
+from hosts import Hosts, address
+
 NODES = (1, 2, 3)
 CLIENTS_PER_NODE = 25
 KEYS = 20_000
@@ -36,33 +35,21 @@ def require(condition, message):
         raise Violation(message)
 
 
-def address(node):
-    return f"192.168.56.{node + 1}"
-
-
 class Cluster:
     """Three hosts, and what can happen to them."""
 
     def __init__(self, program, directory):
         self.program, self.directory = program, directory
-        self.lab = os.environ.setdefault("LAB", f"replicas{os.getpid()}")
+        self.lab = Hosts(os.environ.get("LAB", f"replicas{os.getpid()}"), len(NODES))
         self.processes, self.cuts, self.drops = {}, set(), set()
 
     async def hosts(self, *words):
-        command = await asyncio.create_subprocess_exec(HOSTS, *map(str, words))
-        if await command.wait():
-            raise RuntimeError(f"hosts {words} failed")
+        await asyncio.to_thread(self.lab.result, *words)
 
     def socket(self, node):
         """Returns a socket on the node's own host, so that clients also reach a node that is cut off."""
-        libc = ctypes.CDLL(None)
-        with open("/proc/thread-self/ns/net") as home, open(f"/run/netns/{self.lab}-{node}") as host:
-            if libc.setns(host.fileno(), 0):
-                raise RuntimeError(f"cannot enter host {node}")
-            try:
-                return socket.socket()
-            finally:
-                libc.setns(home.fileno(), 0)
+        with self.lab.network(node):
+            return socket.socket()
 
     async def connect(self, node):
         connection = self.socket(node)
@@ -77,7 +64,7 @@ class Cluster:
     def start(self, node):
         words = [self.program, str(node), ",".join(map(address, NODES)), self.directory / str(node)]
         with open(self.directory / f"{node}.log", "a") as log:
-            self.processes[node] = subprocess.Popen(["ip", "netns", "exec", f"{self.lab}-{node}", *words], stdout=log, stderr=log)
+            self.processes[node] = self.lab.spawn(node, words, stdout=log, stderr=log)
 
     def check_alive(self):
         for node, process in self.processes.items():
@@ -317,7 +304,6 @@ async def sabotage(how, cluster, round):
 
 async def play(cluster, minutes, seed, how):
     history, faults, longest, rounds = History(), collections.Counter(), 0, 0
-    await cluster.hosts("up", len(NODES))
     for node in NODES:
         cluster.start(node)
     async with asyncio.timeout(RECOVERY):
@@ -356,7 +342,7 @@ def run(program, minutes, seed, how):
         print(f"\nFAILED: {str(error) or f'no answer within {RECOVERY} s of the repair'}; the nodes' files are in {directory}")
         return 1
     finally:
-        subprocess.run([HOSTS, "down"])
+        cluster.lab.down()
     shutil.rmtree(directory)
     print("passed: every acknowledged command is there, once")
     return 0

@@ -6,7 +6,7 @@ use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
-const TASKS: [(&str, &str); 22] = [
+const TASKS: &[(&str, &str)] = &[
     (
         "clients",
         "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/PERFORMANCE.md",
@@ -19,10 +19,6 @@ const TASKS: [(&str, &str); 22] = [
     (
         "failover",
         "fail-over of an address after nine faults, compared with Pacemaker; --docs updates docs/FAILOVER.md",
-    ),
-    (
-        "faults",
-        "random faults on real daemons with a watcher on the network; --minutes N",
     ),
     ("fuzz", "run each fuzz target from its corpus; TIMES"),
     (
@@ -79,14 +75,10 @@ const TASKS: [(&str, &str); 22] = [
         "sanitize",
         "the tests of the crate with unsafe code, under valgrind",
     ),
-    (
-        "steady",
-        "real rings must not change beside busy processes (busy) or under full load with corosync (mixed)",
-    ),
 ];
 
 /// Commands to run before a release; they take hours on two cores.
-const LONG: [&str; 28] = [
+const LONG: &[&str] = &[
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..5000 --engine turmoil",
@@ -107,12 +99,9 @@ const LONG: [&str; 28] = [
     "xtask/sanitize",
     "xtask/lab",
     "xtask/installed",
-    "xtask/steady busy",
-    "xtask/steady mixed",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
-    "python3 xtask/faults --minutes 60",
-    "python3 xtask/faults --minutes 60 --transport knet",
-    "python3 xtask/faults --minutes 60 --transport knet --pacemaker",
+    "cargo build --release --locked",
+    "cargo test --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture long_",
     "python3 xtask/patience",
     "python3 xtask/replicas --faults 60",
 ];

@@ -4,6 +4,7 @@
 //! follows them.
 
 pub mod client;
+pub mod daemon;
 pub mod report;
 pub mod resources;
 

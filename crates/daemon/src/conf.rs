@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime};
 use nix::unistd::{Group, User};
 use ringwright::from_conf::{self, Settings};
 use ringwright_config::{Config, InvalidConfig, QUORUM_CONFLICT};
+use ringwright_control::daemon::Options;
 use ringwright_control::report::Status;
 use ringwright_linux::Interfaces;
 use ringwright_node::quorum::Votequorum;
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
-use super::{Options, status};
+use super::status;
 
 /// The settings of this host's node.
 pub(super) struct LocalNode {

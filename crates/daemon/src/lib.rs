@@ -13,7 +13,6 @@ mod ipc;
 mod lock;
 mod log;
 mod map;
-mod options;
 mod peer;
 mod programs;
 mod rate_limit;
@@ -30,49 +29,43 @@ use std::process::ExitCode;
 use std::rc::Rc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use file::{Applied, File};
-use options::CommandLine;
-pub use options::{EXIT_STATUSES, Options};
 use ringwright::journal::Journal;
 use ringwright::{Driver, Ended, FileStore, StartError};
 use ringwright_config::Config;
+use ringwright_control::daemon::{CommandLine, Options};
 use ringwright_linux::address::Expiry;
 use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges};
 use ringwright_node::{ConfigError, manager};
 use ringwright_term::{Failure, Outcome};
-use server::Daemon;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{Notify, watch};
 use tokio::task::LocalSet;
 use tracing::{error, info, warn};
 
-/// Exit statuses of the daemon: corosync's where it has one for the same error.
-pub mod status {
-    /// The log file can't be opened.
-    pub const LOG: u8 = 7;
-    /// The configuration is invalid, or doesn't contain this host.
-    pub const CONFIG: u8 = ringwright_term::CONFIG_REFUSED;
-    /// An unrecoverable error.
-    pub const FATAL: u8 = 15;
-    /// The state directory can't be created, or other users have access to it.
-    pub const STATE_DIR: u8 = 16;
-    /// The lock next to the control socket can't be taken.
-    pub const LOCK: u8 = 17;
-    /// Another daemon is using this control socket.
-    pub const RUNNING: u8 = 18;
-    /// votequorum rejects its options.
-    pub const QUORUM: u8 = 20;
-    /// The stored ring id can't be read.
-    pub const RING_ID: u8 = 21;
-    /// An operator on another node killed this node.
-    pub const KILLED: u8 = 255;
-}
+use file::{Applied, File};
+use server::Daemon;
 
-/// Returns the command line of `ringwrightd`, for its manual page.
-#[must_use]
-pub fn command() -> clap::Command {
-    <CommandLine as clap::CommandFactory>::command()
+/// Exit statuses of the daemon: corosync's where it has one for the same error.
+mod status {
+    /// The log file can't be opened.
+    pub(crate) const LOG: u8 = 7;
+    /// The configuration is invalid, or doesn't contain this host.
+    pub(crate) const CONFIG: u8 = ringwright_term::CONFIG_REFUSED;
+    /// An unrecoverable error.
+    pub(crate) const FATAL: u8 = 15;
+    /// The state directory can't be created, or other users have access to it.
+    pub(crate) const STATE_DIR: u8 = 16;
+    /// The lock next to the control socket can't be taken.
+    pub(crate) const LOCK: u8 = 17;
+    /// Another daemon is using this control socket.
+    pub(crate) const RUNNING: u8 = 18;
+    /// votequorum rejects its options.
+    pub(crate) const QUORUM: u8 = 20;
+    /// The stored ring id can't be read.
+    pub(crate) const RING_ID: u8 = 21;
+    /// An operator on another node killed this node.
+    pub(crate) const KILLED: u8 = 255;
 }
 
 /// Runs the program `ringwrightd`.
@@ -81,7 +74,7 @@ pub fn ringwrightd() -> ExitCode {
 }
 
 /// Runs a node until it leaves the ring.
-pub fn run(options: &Options) -> Outcome {
+fn run(options: &Options) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

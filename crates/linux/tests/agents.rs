@@ -1,7 +1,5 @@
 //! Runs OCF agents from Debian's packages, fence agents, and agents that misbehave.
 
-mod support;
-
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +14,7 @@ use ringwright_node::resource::{
 };
 use tempfile::TempDir;
 
-use support::{TIME_LIMIT, action, documented, inside};
+use crate::support::{TIME_LIMIT, action, documented, inside};
 
 /// Agents, their parameters, and the operations to run in order. `@` stands for a temporary directory, `%` for the hostname; a
 /// number after a slash is a timeout in seconds.
@@ -108,7 +106,7 @@ async fn run_operations(
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn debian_agents_match_the_documented_table() {
-    if !inside("debian_agents_match_the_documented_table") {
+    if !inside("agents::debian_agents_match_the_documented_table") {
         return;
     }
     let directory = TempDir::new().unwrap();

@@ -1,7 +1,5 @@
 //! Checks the frames that announce a floating address, as received by a packet socket at the other end of the cable.
 
-mod support;
-
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::process::Command;
@@ -12,9 +10,10 @@ use nix::sys::socket::bind;
 use ringwright_linux::address::{AddressLease, AddressSpec, Expiry, Frames};
 use ringwright_node::resource::Lease;
 use socket2::{Domain, Socket, Type};
-use support::{TIME_LIMIT, inside, ip};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};
+
+use crate::support::{TIME_LIMIT, inside, ip};
 
 /// Every Ethernet type (`ETH_P_ALL`).
 const ALL: u16 = 0x0003;
@@ -79,7 +78,7 @@ fn spec(ip: &str) -> AddressSpec {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn ipv4_addresses_are_probed_and_announced() {
-    if !inside("ipv4_addresses_are_probed_and_announced") {
+    if !inside("announcements::ipv4_addresses_are_probed_and_announced") {
         return;
     }
     let socket = listen();
@@ -109,7 +108,7 @@ async fn ipv4_addresses_are_probed_and_announced() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn revoked_addresses_are_not_announced() {
-    if !inside("revoked_addresses_are_not_announced") {
+    if !inside("announcements::revoked_addresses_are_not_announced") {
         return;
     }
     if let (Expiry::Seconds, reason) = Expiry::probe() {
@@ -153,7 +152,7 @@ async fn revoked_addresses_are_not_announced() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn ipv6_addresses_are_advertised() {
-    if !inside("ipv6_addresses_are_advertised") {
+    if !inside("announcements::ipv6_addresses_are_advertised") {
         return;
     }
     let socket = listen();

@@ -1,7 +1,5 @@
 //! Tests that the owner keeps an address and its clients, whatever other hosts and programs do, in temporary network namespaces.
 
-mod support;
-
 use std::time::Duration;
 
 use ringwright::Executor;
@@ -10,8 +8,9 @@ use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
 use ringwright_node::resource::{Action, Lease, Operation, Renewal};
-use support::{Host, TIME_LIMIT, action, entry, inside, ip};
 use tokio::time::{Instant, interval};
+
+use crate::support::{Host, TIME_LIMIT, action, entry, inside, ip};
 
 const FLOATING: [(&str, u8); 2] = [("10.0.0.56", 24), ("fd00::56", 64)];
 const OWNER: &str = "02:00:00:00:00:01";
@@ -85,7 +84,7 @@ const ALL: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn clients_are_repaired_when_a_node_returns() {
-    if !inside("clients_are_repaired_when_a_node_returns") {
+    if !inside("defence::clients_are_repaired_when_a_node_returns") {
         return;
     }
     let (client, executor) = owner(&[&ALL[..2]]).await;
@@ -100,7 +99,7 @@ async fn clients_are_repaired_when_a_node_returns() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn clients_are_repaired_while_the_last_owner_is_away() {
-    if !inside("clients_are_repaired_while_the_last_owner_is_away") {
+    if !inside("defence::clients_are_repaired_while_the_last_owner_is_away") {
         return;
     }
     let (client, executor) = owner(&[&ALL, &ALL[..2]]).await;
@@ -111,7 +110,7 @@ async fn clients_are_repaired_while_the_last_owner_is_away() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_conflicting_claim_is_answered() {
-    if !inside("a_conflicting_claim_is_answered") {
+    if !inside("defence::a_conflicting_claim_is_answered") {
         return;
     }
     let (client, executor) = owner(&[]).await;
@@ -155,7 +154,7 @@ async fn a_conflicting_claim_is_answered() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn removed_addresses_are_put_back() {
-    if !inside("removed_addresses_are_put_back") {
+    if !inside("defence::removed_addresses_are_put_back") {
         return;
     }
     let (client, executor) = owner(&[]).await;

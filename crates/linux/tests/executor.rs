@@ -1,8 +1,6 @@
 //! Executors under adverse conditions: a process that announces an address it has lost, a node's own address, a process without
 //! free file descriptors.
 
-mod support;
-
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::os::fd::AsRawFd;
@@ -19,8 +17,9 @@ use ringwright_node::NodeId;
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{ExitCode, Lease, Operation};
 use socket2::{Domain, Socket, Type};
-use support::{Host, TIME_LIMIT, action, entry, inside, ip};
 use tokio::time::{Instant, interval};
+
+use crate::support::{Host, TIME_LIMIT, action, entry, inside, ip};
 
 /// Set in the copy of this program that runs on the other host.
 const ANNOUNCER: &str = "RINGWRIGHT_ANNOUNCER";
@@ -84,7 +83,7 @@ async fn announcer_process() {
 fn announcer(host: &Host) -> Child {
     let mut command = host.command(std::env::current_exe().unwrap());
     command
-        .args(["--exact", "announcer_process", "--nocapture"])
+        .args(["--exact", "executor::announcer_process", "--nocapture"])
         .env(ANNOUNCER, "1");
     let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(process.stdout.as_mut().unwrap()).lines();
@@ -99,7 +98,7 @@ fn announcer(host: &Host) -> Child {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn revoked_hosts_are_not_rivals() {
-    if !inside("revoked_hosts_are_not_rivals") || !is_exact() {
+    if !inside("executor::revoked_hosts_are_not_rivals") || !is_exact() {
         return;
     }
     let host = Host::beyond_eth0();
@@ -127,7 +126,7 @@ async fn revoked_hosts_are_not_rivals() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn node_addresses_cannot_float() {
-    if !inside("node_addresses_cannot_float") || !is_exact() {
+    if !inside("executor::node_addresses_cannot_float") || !is_exact() {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -146,7 +145,7 @@ async fn node_addresses_cannot_float() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn duplicates_of_held_addresses_are_reported() {
-    if !inside("duplicates_of_held_addresses_are_reported") {
+    if !inside("executor::duplicates_of_held_addresses_are_reported") {
         return;
     }
     let host = Host::beyond_eth0();
@@ -177,7 +176,7 @@ async fn duplicates_of_held_addresses_are_reported() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_stuck_address_stops_with_its_lease() {
-    if !inside("a_stuck_address_stops_with_its_lease") || !is_exact() {
+    if !inside("executor::a_stuck_address_stops_with_its_lease") || !is_exact() {
         return;
     }
     let _host = Host::beyond_eth0();

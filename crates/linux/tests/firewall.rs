@@ -1,7 +1,5 @@
 //! Tests firewalls that were saved with `nft` while addresses were held, in temporary network namespaces.
 
-mod support;
-
 use std::io::Write;
 use std::net::UdpSocket;
 use std::process::{Command, Stdio};
@@ -13,8 +11,9 @@ use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{Lease, Renewal};
-use support::{Host, TIME_LIMIT, inside, ip};
 use tokio::time::Instant;
+
+use crate::support::{Host, TIME_LIMIT, inside, ip};
 
 const FLOATING: [(&str, &str); 2] = [("10.0.0.56", "10.0.0.2"), ("fd00::56", "fd00::2")];
 const LEASE: Duration = Duration::from_mins(5);
@@ -107,7 +106,7 @@ fn save_silence() -> [String; 2] {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_restored_firewall_silences_nobody() {
-    if !inside("a_restored_firewall_silences_nobody") {
+    if !inside("firewall::a_restored_firewall_silences_nobody") {
         return;
     }
     let Some((_host, held)) = holder().await else {
@@ -148,7 +147,7 @@ async fn a_restored_firewall_silences_nobody() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_lease_can_be_shortened() {
-    if !inside("a_lease_can_be_shortened") {
+    if !inside("firewall::a_lease_can_be_shortened") {
         return;
     }
     let Some((_host, held)) = holder().await else {
@@ -167,7 +166,7 @@ async fn a_lease_can_be_shortened() {
     seconds.acquire(Instant::now() + TIME_LIMIT).await.unwrap();
     for lease in held.iter().chain([&seconds]) {
         assert_eq!(lease.renew(Instant::now() + short).await, Renewal::Renewed);
-        let entry = support::entry("eth0", &lease.spec().ip.to_string()).unwrap();
+        let entry = crate::support::entry("eth0", &lease.spec().ip.to_string()).unwrap();
         let lifetime = entry["valid_life_time"].as_u64().unwrap();
         assert!(lifetime <= short.as_secs() + 1, "{entry}");
     }

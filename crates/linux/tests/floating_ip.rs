@@ -1,13 +1,12 @@
 //! Runs the floating address example on three hosts.
 
-mod support;
-
 use std::process::Stdio;
 
-use support::{TIME_LIMIT, inside, ip};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
+
+use crate::support::{TIME_LIMIT, inside, ip};
 
 const PEERS: &str = "10.0.0.1,10.0.0.2,10.0.0.3";
 const FLOATING: &str = "10.0.0.56";
@@ -111,7 +110,7 @@ async fn holders<const N: usize>(hosts: [&Host; N]) -> Vec<u8> {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn the_address_moves_after_a_leave_and_a_kill() {
-    if !inside("the_address_moves_after_a_leave_and_a_kill") {
+    if !inside("floating_ip::the_address_moves_after_a_leave_and_a_kill") {
         return;
     }
     ip("link add lan type bridge");

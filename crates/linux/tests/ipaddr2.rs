@@ -1,8 +1,6 @@
 //! Compares Debian's script IPaddr2, run by our OCF executor, with our built-in address: the same parameters must give the same
 //! exit codes and addresses, except for the differences listed in `docs/RESOURCES.md`.
 
-mod support;
-
 use std::process::Command;
 use std::time::Duration;
 
@@ -12,7 +10,8 @@ use ringwright_linux::agent::Paths;
 use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::resource::{Operation, Outcome};
 use serde_json::Value;
-use support::{Host, Lan, action, addresses, documented, inside, ip};
+
+use crate::support::{Host, Lan, action, addresses, documented, inside, ip};
 
 /// Parameters that describe an address, and some that don't.
 const CASES: [&str; 29] = [
@@ -137,7 +136,7 @@ fn row(parameters: &str, theirs: &[u8], ours: &[u8]) -> String {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn the_built_in_address_matches_the_script() {
-    if !inside("the_built_in_address_matches_the_script") {
+    if !inside("ipaddr2::the_built_in_address_matches_the_script") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -182,7 +181,7 @@ async fn the_built_in_address_matches_the_script() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn only_the_script_adopts_foreign_addresses() {
-    if !inside("only_the_script_adopts_foreign_addresses") {
+    if !inside("ipaddr2::only_the_script_adopts_foreign_addresses") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -199,14 +198,14 @@ async fn only_the_script_adopts_foreign_addresses() {
             codes.push(u8::from(outcome.code));
         }
         assert_eq!(codes, expected);
-        assert_eq!(support::entry("eth0", "10.0.0.56").is_some(), left);
+        assert_eq!(crate::support::entry("eth0", "10.0.0.56").is_some(), left);
     }
 }
 
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn an_address_ignores_new_interfaces_in_its_network() {
-    if !inside("an_address_ignores_new_interfaces_in_its_network") {
+    if !inside("ipaddr2::an_address_ignores_new_interfaces_in_its_network") {
         return;
     }
     let lan = Lan::new();
@@ -219,7 +218,7 @@ async fn an_address_ignores_new_interfaces_in_its_network() {
     ip("route del 10.0.0.0/24 dev eth0");
     let found = step(&built_in, "monitor", "ip=10.0.0.56").await;
     assert_eq!(u8::from(found.code), 0, "{found}");
-    assert!(support::entry("eth0", "10.0.0.56").is_some());
+    assert!(crate::support::entry("eth0", "10.0.0.56").is_some());
 }
 
 #[tokio::test]

@@ -1,7 +1,5 @@
 //! Tests floating addresses as seen by the kernel and the network, in temporary network namespaces.
 
-mod support;
-
 use std::io::{BufRead, BufReader, ErrorKind};
 use std::net::{IpAddr, UdpSocket};
 use std::process::{Child, Command, Stdio};
@@ -12,8 +10,9 @@ use nix::unistd::Pid;
 use ringwright_linux::address::{AddressError, AddressLease, AddressSpec, Expiry};
 use ringwright_linux::{Privileges, follow};
 use ringwright_node::resource::{Lease, Renewal};
-use support::{Host, Lan, TIME_LIMIT, addresses, entry, inside, ip, until};
 use tokio::time::{Instant, interval};
+
+use crate::support::{Host, Lan, TIME_LIMIT, addresses, entry, inside, ip, until};
 
 /// The tests' default lease: three or four seconds of lifetime plus the kernel's slack.
 const LEASE: Duration = Duration::from_secs(5);
@@ -65,7 +64,7 @@ fn deadline() -> Instant {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn addresses_are_added_by_route_and_released() {
-    if !inside("addresses_are_added_by_route_and_released") {
+    if !inside("leases::addresses_are_added_by_route_and_released") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -108,7 +107,7 @@ async fn addresses_are_added_by_route_and_released() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn an_unrenewed_address_expires_for_good() {
-    if !inside("an_unrenewed_address_expires_for_good") {
+    if !inside("leases::an_unrenewed_address_expires_for_good") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -131,7 +130,7 @@ async fn an_unrenewed_address_expires_for_good() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn renewals_keep_an_address() {
-    if !inside("renewals_keep_an_address") {
+    if !inside("leases::renewals_keep_an_address") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -152,7 +151,7 @@ async fn renewals_keep_an_address() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn expired_and_short_leases_are_refused() {
-    if !inside("expired_and_short_leases_are_refused") {
+    if !inside("leases::expired_and_short_leases_are_refused") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -176,7 +175,7 @@ impl Holder {
 
     fn run(mut holder: Command, what: &str) -> Self {
         holder
-            .args(["--exact", "the_holder", "--nocapture"])
+            .args(["--exact", "leases::the_holder", "--nocapture"])
             .env(HOLDER, what);
         let mut process = holder.stdout(Stdio::piped()).spawn().unwrap();
         let stdout = BufReader::new(process.stdout.take().unwrap());
@@ -248,7 +247,7 @@ async fn the_address_goes_after(signal: Signal, what: &str) -> Holder {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_stopped_process_loses_its_address_for_good() {
-    if !inside("a_stopped_process_loses_its_address_for_good") {
+    if !inside("leases::a_stopped_process_loses_its_address_for_good") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -266,7 +265,7 @@ async fn a_stopped_process_loses_its_address_for_good() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn an_expired_address_is_silent() {
-    if !inside("an_expired_address_is_silent") || !is_exact() {
+    if !inside("leases::an_expired_address_is_silent") || !is_exact() {
         return;
     }
     let host = Host::beyond_eth0();
@@ -302,7 +301,7 @@ async fn an_expired_address_is_silent() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn an_exact_lease_survives_a_ruleset_flush() {
-    if !inside("an_exact_lease_survives_a_ruleset_flush") || !is_exact() {
+    if !inside("leases::an_exact_lease_survives_a_ruleset_flush") || !is_exact() {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -323,7 +322,7 @@ async fn an_exact_lease_survives_a_ruleset_flush() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn the_address_of_a_killed_process_expires() {
-    if !inside("the_address_of_a_killed_process_expires") {
+    if !inside("leases::the_address_of_a_killed_process_expires") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -340,7 +339,7 @@ async fn the_address_of_a_killed_process_expires() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_leftover_address_is_taken_over() {
-    if !inside("a_leftover_address_is_taken_over") {
+    if !inside("leases::a_leftover_address_is_taken_over") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -356,7 +355,7 @@ async fn a_leftover_address_is_taken_over() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn foreign_addresses_are_left_alone() {
-    if !inside("foreign_addresses_are_left_alone") {
+    if !inside("leases::foreign_addresses_are_left_alone") {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -372,7 +371,7 @@ async fn foreign_addresses_are_left_alone() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn secondary_addresses_survive_the_first() {
-    if !inside("secondary_addresses_survive_the_first") {
+    if !inside("leases::secondary_addresses_survive_the_first") {
         return;
     }
     ip("link add eth0 type bridge");
@@ -390,7 +389,7 @@ async fn secondary_addresses_survive_the_first() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn duplicate_addresses_are_refused() {
-    if !inside("duplicate_addresses_are_refused") {
+    if !inside("leases::duplicate_addresses_are_refused") {
         return;
     }
     let host = Host::beyond_eth0();
@@ -429,7 +428,7 @@ async fn inherit(address: &str) -> Result<AddressLease, AddressError> {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_second_interface_is_not_a_rival() {
-    if !inside("a_second_interface_is_not_a_rival") {
+    if !inside("leases::a_second_interface_is_not_a_rival") {
         return;
     }
     let lan = Lan::new();
@@ -453,7 +452,7 @@ async fn a_second_interface_is_not_a_rival() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn ipv6_addresses_fit_short_leases() {
-    if !inside("ipv6_addresses_fit_short_leases") || !is_exact() {
+    if !inside("leases::ipv6_addresses_fit_short_leases") || !is_exact() {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -470,7 +469,7 @@ async fn ipv6_addresses_fit_short_leases() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn the_hosts_own_address_stays_first() {
-    if !inside("the_hosts_own_address_stays_first") || !is_exact() {
+    if !inside("leases::the_hosts_own_address_stays_first") || !is_exact() {
         return;
     }
     let _host = Host::beyond_eth0();
@@ -501,7 +500,7 @@ async fn the_hosts_own_address_stays_first() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn missing_routes_and_interfaces_are_reported() {
-    if !inside("missing_routes_and_interfaces_are_reported") {
+    if !inside("leases::missing_routes_and_interfaces_are_reported") {
         return;
     }
     assert!(Privileges::probe().unwrap().suffice());
@@ -524,7 +523,7 @@ async fn missing_routes_and_interfaces_are_reported() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn ipv6_duplicate_detection_needs_a_carrier() {
-    if !inside("ipv6_duplicate_detection_needs_a_carrier") {
+    if !inside("leases::ipv6_duplicate_detection_needs_a_carrier") {
         return;
     }
     let host = Host::beyond_eth0();
@@ -551,7 +550,7 @@ async fn ipv6_duplicate_detection_needs_a_carrier() {
 #[ignore = "needs root, for network namespaces"]
 async fn missing_capabilities_are_reported() {
     const WITHOUT: &str = "RINGWRIGHT_WITHOUT";
-    if !inside("missing_capabilities_are_reported") {
+    if !inside("leases::missing_capabilities_are_reported") {
         return;
     }
     if std::env::var_os(WITHOUT).is_none() {
@@ -562,7 +561,7 @@ async fn missing_capabilities_are_reported() {
             again.arg(std::env::current_exe().unwrap());
             again.args([
                 "--exact",
-                "missing_capabilities_are_reported",
+                "leases::missing_capabilities_are_reported",
                 "--ignored",
                 "--nocapture",
             ]);

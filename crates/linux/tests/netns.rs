@@ -1,17 +1,16 @@
 //! Tests what the kernel really reports, in a temporary network namespace.
 
-mod support;
-
 use std::net::IpAddr;
 
 use ringwright_linux::{follow, watch};
-use support::{TIME_LIMIT, inside, ip, until};
 use tokio::time::timeout;
+
+use crate::support::{TIME_LIMIT, inside, ip, until};
 
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn address_states_are_followed() {
-    if !inside("address_states_are_followed") {
+    if !inside("netns::address_states_are_followed") {
         return;
     }
     let address: IpAddr = "192.168.56.2".parse().unwrap();
@@ -41,7 +40,7 @@ async fn address_states_are_followed() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn watch_reports_usable_addresses() {
-    if !inside("watch_reports_usable_addresses") {
+    if !inside("netns::watch_reports_usable_addresses") {
         return;
     }
     let address: IpAddr = "192.168.56.2".parse().unwrap();
@@ -64,7 +63,7 @@ async fn watch_reports_usable_addresses() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn watch_reports_a_lost_carrier() {
-    if !inside("watch_reports_a_lost_carrier") {
+    if !inside("netns::watch_reports_a_lost_carrier") {
         return;
     }
     let address: IpAddr = "192.168.56.2".parse().unwrap();
@@ -90,7 +89,7 @@ async fn watch_reports_a_lost_carrier() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn ipv6_addresses_are_usable_after_duplicate_detection() {
-    if !inside("ipv6_addresses_are_usable_after_duplicate_detection") {
+    if !inside("netns::ipv6_addresses_are_usable_after_duplicate_detection") {
         return;
     }
     let address: IpAddr = "fd00::2".parse().unwrap();
@@ -106,7 +105,7 @@ async fn ipv6_addresses_are_usable_after_duplicate_detection() {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn all_loopback_addresses_are_usable() {
-    if !inside("all_loopback_addresses_are_usable") {
+    if !inside("netns::all_loopback_addresses_are_usable") {
         return;
     }
     let address: IpAddr = "127.0.7.9".parse().unwrap();

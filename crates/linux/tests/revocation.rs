@@ -1,7 +1,5 @@
 //! Tests the revocation of other hosts' floating addresses, in temporary network namespaces.
 
-mod support;
-
 use std::io::{BufRead, BufReader};
 use std::net::UdpSocket;
 use std::process::{Child, Command, Stdio};
@@ -14,8 +12,9 @@ use ringwright_linux::{Addresses, LinuxExecutor};
 use ringwright_node::NodeId;
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{Lease, Renewal};
-use support::{Host, Lan, TIME_LIMIT, entry, inside};
 use tokio::time::{Instant, timeout};
+
+use crate::support::{Host, Lan, TIME_LIMIT, entry, inside};
 
 /// Set in the copies of this program that run on other hosts: the address that they take.
 const NEXT_HOLDER: &str = "RINGWRIGHT_NEXT_HOLDER";
@@ -71,7 +70,7 @@ fn is_exact() -> bool {
 
 fn again(host: &Host, test: &str, variable: &str, address: &str) -> Command {
     let mut command = host.command(std::env::current_exe().unwrap());
-    command.args(["--exact", test, "--nocapture"]);
+    command.args(["--exact", &format!("revocation::{test}"), "--nocapture"]);
     command.env(variable, address);
     command
 }
@@ -124,7 +123,7 @@ fn bystander(host: &Host, address: &str) -> Child {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn revocation_silences_older_leases_only() {
-    if !inside("revocation_silences_older_leases_only") || !is_exact() {
+    if !inside("revocation::revocation_silences_older_leases_only") || !is_exact() {
         return;
     }
     let host = Host::beyond_eth0();
@@ -193,7 +192,7 @@ fn nft(arguments: &str) -> Vec<u8> {
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_ticket_is_good_for_one_use_at_one_host() {
-    if !inside("a_ticket_is_good_for_one_use_at_one_host") || !is_exact() {
+    if !inside("revocation::a_ticket_is_good_for_one_use_at_one_host") || !is_exact() {
         return;
     }
     let lan = Lan::new();

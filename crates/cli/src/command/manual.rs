@@ -27,7 +27,8 @@ impl Manual {
         fs::create_dir_all(&commands)?;
         fs::create_dir_all(&daemons)?;
         clap_mangen::generate_to(Cli::command(), &commands)?;
-        let daemon = Man::new(ringwright_daemon::command()).title("ringwrightd");
+        let daemon =
+            Man::new(ringwright_control::daemon::CommandLine::command()).title("ringwrightd");
         let mut page = Vec::new();
         daemon.section("8").render(&mut page)?;
         fs::write(daemons.join("ringwrightd.8"), page)?;

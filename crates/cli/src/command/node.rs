@@ -2,18 +2,20 @@
 
 use std::env;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::{self, ExitCode};
 
 use clap::{Args, Subcommand};
 use ringwright_cib::edit::node::{Switch, Values, set, switch};
 use ringwright_cib::edit::pairs;
 use ringwright_cib::{self as cib, Cib, NvSet};
-use ringwright_daemon::{EXIT_STATUSES, Options, status};
+use ringwright_control::daemon::{EXIT_STATUSES, Options};
 use ringwright_term::Failure;
 
 use super::{Outcome, utilization};
 use crate::configuration::{Configuration, Target};
+
+/// The daemon's exit status for an unrecoverable error.
+const FATAL: u8 = 15;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -30,7 +32,7 @@ Examples:
 ///
 /// The journal never stops the node: if it can't be written, the node logs an error and continues without it.
 ///
-/// If `ringwrightd` is installed in the same directory, this process becomes it: it takes the same options and uses less memory.
+/// This process becomes `ringwrightd` from the same directory, which takes the same options.
 ///
 /// The subcommands change nodes of a running cluster, with the syntax of `pcs node`.
 #[derive(Debug, Args)]
@@ -42,7 +44,7 @@ pub(crate) struct Node {
     #[command(subcommand)]
     command: Option<Command>,
     #[command(flatten)]
-    daemon: Options,
+    _daemon: Options,
 }
 
 #[derive(Debug, Subcommand)]
@@ -147,28 +149,14 @@ impl Node {
         if let Some(command) = self.command {
             return command.run();
         }
-        match installed_daemon() {
-            Some(program) => Err(become_daemon(&program)),
-            None => ringwright_daemon::run(&self.daemon),
-        }
+        let program = env::current_exe()?.with_file_name("ringwrightd");
+        let error = process::Command::new(&program)
+            .args(env::args_os().skip(2))
+            .exec();
+        let why = format!(
+            "`node` needs ringwrightd from the crate ringwright-daemon: {}: {error}",
+            program.display()
+        );
+        Err(Failure::with_status(FATAL, why))
     }
-}
-
-/// Returns the path of `ringwrightd` next to this program. Returns `None` under `cargo run`, which builds only this
-/// program, so the daemon may be outdated.
-fn installed_daemon() -> Option<PathBuf> {
-    if env::var_os("CARGO").is_some() {
-        return None;
-    }
-    let program = env::current_exe().ok()?.with_file_name("ringwrightd");
-    program.is_file().then_some(program)
-}
-
-/// Replaces this process with `program`, with the arguments of `ringwright node`; returns only on failure.
-fn become_daemon(program: &Path) -> Failure {
-    let error = process::Command::new(program)
-        .args(env::args_os().skip(2))
-        .exec();
-    let program = program.display();
-    Failure::with_status(status::FATAL, format!("{program}: {error}"))
 }

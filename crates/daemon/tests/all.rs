@@ -1,0 +1,7 @@
+//! The daemon and its commands, on loopback addresses. They need all programs: run them with `--workspace`, or after `cargo build`.
+
+mod commands;
+mod journal;
+mod limits;
+mod resources;
+mod start;

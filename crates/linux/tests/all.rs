@@ -1,0 +1,14 @@
+//! All tests on the real kernel and with real agents. Those that need root are ignored unless requested, as `.ci/run` does.
+
+mod agents;
+mod announcements;
+mod defence;
+mod executor;
+mod firewall;
+mod floating_ip;
+mod http_agent;
+mod ipaddr2;
+mod leases;
+mod netns;
+mod revocation;
+mod support;

@@ -1,0 +1,53 @@
+//! `ringwright bench lab` and `throughput` create hosts, measure both programs, and remove the hosts.
+
+use std::process::Command;
+
+use ringwright_testbed::RINGWRIGHT;
+
+fn namespaces() -> String {
+    let output = Command::new("ip").args(["netns", "list"]).output();
+    String::from_utf8_lossy(&output.unwrap().stdout).into_owned()
+}
+
+/// Runs a benchmark and returns the JSON lines it wrote.
+fn runs(args: &[&str]) -> Vec<serde_json::Value> {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("runs.json");
+    let mut command = Command::new(ringwright_testbed::program(RINGWRIGHT));
+    command.arg("bench").args(args).arg("--json").arg(&file);
+    let child = command.spawn().unwrap();
+    let id = child.id();
+    let ended = child.wait_with_output().unwrap();
+    assert!(ended.status.success());
+    assert!(!namespaces().contains(&format!("rwb{id}-")));
+    let runs = std::fs::read(&file).unwrap();
+    serde_json::from_slice(&runs).unwrap()
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn every_fault_is_measured_on_both_programs() {
+    let args = "lab --nodes 3 --repeats 1 --token-coefficient 0";
+    let args: Vec<&str> = args.split(' ').collect();
+    let runs = runs(&args);
+    assert_eq!(runs.len(), 2 * 7, "{runs:#?}");
+    for run in runs {
+        assert!(run["seconds"].as_f64().is_some(), "no ring: {run}");
+    }
+}
+
+#[test]
+#[ignore = "runs real daemons in network namespaces"]
+fn every_ring_is_measured_with_every_size() {
+    let args = "throughput --sizes 64,40000 --seconds 1 --repeats 1";
+    let args: Vec<&str> = args.split(' ').collect();
+    let runs = runs(&args);
+    let rings: Vec<_> = runs.iter().map(|run| run["ring"].as_str()).collect();
+    for ring in ["corosync", "embedded", "client", "mixed"] {
+        let runs = rings.iter().filter(|it| **it == Some(ring));
+        assert_eq!(runs.count(), 2, "{rings:?}");
+    }
+    for run in runs {
+        assert!(run["messages"].as_u64() > Some(0), "no messages: {run}");
+    }
+}

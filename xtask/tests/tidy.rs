@@ -1,0 +1,324 @@
+//! Rules that the compiler doesn't check: allowed dependencies, dead files, file sizes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// Maximum number of lines in a file.
+const LINES_MAX: usize = 700;
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("..")
+        .canonicalize()
+        .unwrap()
+}
+
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
+}
+
+/// Returns all Rust files below `dir`.
+fn rust_files(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
+    let mut files = Vec::new();
+    for path in entries.map(|entry| entry.unwrap().path()) {
+        if path.is_dir() {
+            files.extend(rust_files(&path));
+        } else if path.extension().is_some_and(|ext| ext == "rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+fn packages() -> Vec<PathBuf> {
+    let crates = fs::read_dir(root().join("crates")).unwrap();
+    let mut packages: Vec<_> = crates.map(|entry| entry.unwrap().path()).collect();
+    packages.extend(
+        [
+            "sims",
+            "benches",
+            "examples/board",
+            "examples/demo",
+            "testbed",
+            "xtask",
+        ]
+        .map(|name| root().join(name)),
+    );
+    packages
+}
+
+#[test]
+fn packages_have_only_allowed_dependencies() {
+    let arrows = BTreeMap::from([
+        ("totem", ""),
+        ("knet", "totem"),
+        ("ipc", "totem"),
+        ("manager", "cib totem placement"),
+        ("node", "totem manager"),
+        ("config", "totem"),
+        ("linux", "cib node ringwright"),
+        ("cib", ""),
+        ("placement", "cib"),
+        ("replica", ""),
+        ("cluster", ""),
+        ("ringwright", "totem knet node config cluster replica"),
+        ("term", "config"),
+        ("control", "term ringwright"),
+        (
+            "daemon",
+            "cib node config ringwright linux placement term control ipc",
+        ),
+        (
+            "cli",
+            "cib totem node config ringwright linux placement term control demo",
+        ),
+        (
+            "lab",
+            "cib totem knet node config ringwright term sims trace explain",
+        ),
+        ("trace", "totem knet node ringwright term sims"),
+        (
+            "explain",
+            "totem knet node config ringwright term sims trace",
+        ),
+        ("sims", "totem knet node config ringwright placement"),
+        ("benches", "totem knet node placement sims"),
+        ("board", "ringwright"),
+        ("demo", "totem config"),
+        ("testbed", ""),
+        ("xtask", ""),
+    ]);
+    for package in packages() {
+        let name = package.file_name().and_then(|name| name.to_str()).unwrap();
+        let allowed = arrows.get(name).unwrap_or_else(|| {
+            panic!("{name} has no list of dependencies: add it here and to ARCHITECTURE.md")
+        });
+        let manifest = read(&package.join("Cargo.toml"));
+        let dependencies = manifest.split("[dependencies]").nth(1).unwrap_or("");
+        let dependencies = dependencies.split("\n[").next().unwrap_or("");
+        for line in dependencies
+            .lines()
+            .filter(|line| line.starts_with("ringwright"))
+        {
+            let to = line.split(['.', ' ', '=']).next().unwrap_or("");
+            let to = to.strip_prefix("ringwright-").unwrap_or("ringwright");
+            assert!(
+                allowed.split(' ').any(|a| a == to),
+                "{name} must not depend on {to}"
+            );
+        }
+    }
+}
+
+/// A module's path within its package.
+type Module = Vec<String>;
+
+/// Splits at the commas outside of braces.
+fn parts(tree: &str) -> Vec<&str> {
+    let (mut depth, mut from, mut parts) = (0_usize, 0, Vec::new());
+    for (at, c) in tree.char_indices() {
+        match c {
+            '{' => depth += 1,
+            '}' => depth -= 1,
+            ',' if depth == 0 => {
+                parts.push(&tree[from..at]);
+                from = at + 1;
+            }
+            _ => {}
+        }
+    }
+    parts.push(&tree[from..]);
+    parts
+}
+
+/// Adds the paths of a use tree such as `super::{a::B, c}`.
+fn flatten(tree: &str, prefix: &[String], paths: &mut Vec<Module>) {
+    for part in parts(tree)
+        .into_iter()
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+    {
+        let (head, inner) = part.split_once('{').unwrap_or((part, ""));
+        let words = head
+            .split("::")
+            .map(|word| word.split_whitespace().next().unwrap_or(""));
+        let mut path = prefix.to_vec();
+        path.extend(words.filter(|word| !word.is_empty()).map(str::to_owned));
+        match inner.strip_suffix('}') {
+            Some(inner) => flatten(inner, &path, paths),
+            None => paths.push(path),
+        }
+    }
+}
+
+/// Returns the paths of modules and items used by a module's non-test code, from the root of its package.
+fn named(text: &str, module: &[String]) -> Vec<Module> {
+    let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or("");
+    let lines = code
+        .lines()
+        .map(|line| line.split("//").next().unwrap_or(""));
+    let code = lines.collect::<Vec<_>>().join(" ");
+    let mut paths = Vec::new();
+    for begin in ["crate::", "super::"] {
+        for (at, _) in code.match_indices(begin) {
+            // Skips the rest of a longer path.
+            if code[..at].ends_with("::") {
+                continue;
+            }
+            let is_use = code[..at].trim_end().ends_with("use");
+            let end = |c: char| {
+                if is_use {
+                    c == ';'
+                } else {
+                    !(c.is_alphanumeric() || c == '_' || c == ':')
+                }
+            };
+            let tree = code[at..].split(end).next().unwrap_or("");
+            flatten(tree, &[], &mut paths);
+        }
+    }
+    let from_root = |path: Module| {
+        let ups = path.iter().take_while(|word| *word == "super").count();
+        let (base, rest) = if ups == 0 {
+            (&[][..], &path[1..])
+        } else {
+            (&module[..module.len().saturating_sub(ups)], &path[ups..])
+        };
+        [base, rest].concat()
+    };
+    paths.into_iter().map(from_root).collect()
+}
+
+/// Returns the modules by parent, each with the siblings that it uses.
+fn siblings(package: &Path) -> BTreeMap<Module, BTreeMap<String, BTreeSet<String>>> {
+    let src = package.join("src");
+    let mut modules: BTreeMap<Module, String> = BTreeMap::new();
+    for file in rust_files(&src) {
+        let path = file.strip_prefix(&src).unwrap().with_extension("");
+        let words = path.iter().map(|word| word.to_string_lossy().into_owned());
+        let mut module: Module = words.collect();
+        if ["mod", "lib", "main"].contains(&module[module.len() - 1].as_str()) {
+            module.pop();
+        }
+        if !module.iter().any(|word| word == "tests" || word == "bin") {
+            modules.insert(module, read(&file));
+        }
+    }
+    let mut all: BTreeMap<Module, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
+    for (module, text) in &modules {
+        for mut path in named(text, module) {
+            while !path.is_empty() && !modules.contains_key(&path) {
+                path.pop();
+            }
+            let same = module.iter().zip(&path).take_while(|(a, b)| a == b).count();
+            if let (Some(one), Some(other)) = (module.get(same), path.get(same)) {
+                let group = all.entry(module[..same].to_vec()).or_default();
+                let others = group.entry(one.clone()).or_default();
+                others.insert(other.clone());
+            }
+        }
+    }
+    all
+}
+
+/// Returns true if a module uses itself through its siblings.
+fn is_in_cycle(module: &str, group: &BTreeMap<String, BTreeSet<String>>) -> bool {
+    let (mut seen, mut next) = (BTreeSet::new(), vec![module]);
+    while let Some(one) = next.pop() {
+        for other in group.get(one).into_iter().flatten() {
+            if other == module {
+                return true;
+            }
+            if seen.insert(other.as_str()) {
+                next.push(other);
+            }
+        }
+    }
+    false
+}
+
+#[test]
+fn sibling_modules_form_no_cycles() {
+    // Phases depend on each other, as each returns the next one.
+    let phases = ["circulation", "commit", "gather", "operational", "recovery"];
+    for package in packages() {
+        for (parent, group) in siblings(&package) {
+            let cycle: Vec<_> = group
+                .keys()
+                .filter(|module| is_in_cycle(module, &group))
+                .filter(|module| parent != ["ring"] || !phases.contains(&module.as_str()))
+                .collect();
+            assert!(
+                cycle.is_empty(),
+                "{} {parent:?}: {cycle:?}",
+                package.display()
+            );
+        }
+    }
+}
+
+#[test]
+fn protocol_parts_are_independent() {
+    let src = root().join("crates/totem/src");
+    let parts = ["wire", "ring", "group", "sync", "quorum", "engine"];
+    for (index, part) in parts
+        .iter()
+        .enumerate()
+        .filter(|(_, part)| **part != "engine")
+    {
+        for file in rust_files(&src.join(part)) {
+            let text = read(&file);
+            let others = parts
+                .iter()
+                .enumerate()
+                .filter(|(other, _)| *other != index && *other != 0);
+            for (_, other) in others {
+                assert!(
+                    !text.contains(&format!("crate::{other}")),
+                    "{} uses {other}",
+                    file.display()
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn every_file_is_part_of_its_package() {
+    for package in packages() {
+        for file in rust_files(&package.join("src")) {
+            let stem = file.file_stem().and_then(|stem| stem.to_str()).unwrap();
+            let directory = file.parent().unwrap();
+            if ["lib", "main", "mod"].contains(&stem) || directory.ends_with("bin") {
+                continue;
+            }
+            let parents = [
+                directory.join("mod.rs"),
+                directory.join("lib.rs"),
+                directory.join("main.rs"),
+                directory.with_extension("rs"),
+            ];
+            let declared = parents
+                .iter()
+                .filter(|parent| parent.exists())
+                .any(|parent| {
+                    let text = read(parent);
+                    text.lines()
+                        .any(|line| line.trim_end().ends_with(&format!("mod {stem};")))
+                });
+            assert!(declared, "no module declares {}", file.display());
+        }
+    }
+}
+
+#[test]
+fn no_file_is_too_long() {
+    for package in packages() {
+        for file in rust_files(&package) {
+            let lines = read(&file).lines().count();
+            assert!(lines <= LINES_MAX, "{} has {lines} lines", file.display());
+        }
+    }
+}
