@@ -75,7 +75,7 @@ pub fn time_limit(plan: &Plan) -> Duration {
 }
 
 /// The maximum number of rounds until all nodes of a random schedule are in one ring. One round is usually enough after the last fault, but groups whose
-/// joins cross on a slow network may need more: docs/TESTING.md has the figures.
+/// joins cross on a slow network may need more: docs/internals/testing.md has the figures.
 pub const ROUNDS_MAX: u32 = 3;
 
 /// Returns the number of rounds of the protocol's own timers, including partial ones, by which `time` exceeds 2 s.

@@ -1,4 +1,4 @@
-//! The split that this project began with: the report's corosync.conf under turmoil. `docs/SPLIT.md` tells the story.
+//! The split that this project began with: the report's corosync.conf under turmoil. `docs/diagnosing/master1.md` tells the story.
 
 use ringwright_sims::Turmoil;
 use ringwright_sims::scenario::master1::{MASTER1, REPORTED, remedies};

@@ -7,9 +7,15 @@ use std::time::Instant;
 
 /// Programs in this directory, with descriptions.
 const TASKS: &[(&str, &str)] = &[
+    ("api", "list the public API in api/; --check"),
+    (
+        "audit",
+        "licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
+    ),
+    ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
         "clients",
-        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/PERFORMANCE.md",
+        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/measurements/performance.md",
     ),
     (
         "databases",
@@ -18,7 +24,7 @@ const TASKS: &[(&str, &str)] = &[
     ("deb", "build Debian packages in target/deb"),
     (
         "failover",
-        "fail-over of an address after nine faults, compared with Pacemaker; --docs updates docs/FAILOVER.md",
+        "fail-over of an address after nine faults, compared with Pacemaker; --docs updates docs/measurements/failover.md",
     ),
     ("fuzz", "run each fuzz target from its corpus; TIMES"),
     (
@@ -57,11 +63,11 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "performance",
-        "update docs/PERFORMANCE.md and docs/SCALE.md; SECTION",
+        "update docs/measurements/performance.md and docs/measurements/scale.md; SECTION",
     ),
     (
         "pictures",
-        "update the pictures and figures of docs/SPLIT.md",
+        "update the pictures and figures of docs/diagnosing/master1.md",
     ),
     (
         "place-speed",
@@ -69,7 +75,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "replicas",
-        "a replicated map, compared with etcd (--docs updates docs/PERFORMANCE.md), or under faults (--faults MINUTES)",
+        "a replicated map, compared with etcd (--docs updates docs/measurements/performance.md), or under faults (--faults MINUTES)",
     ),
     (
         "sanitize",

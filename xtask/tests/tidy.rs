@@ -1,4 +1,4 @@
-//! Rules that the compiler doesn't check: allowed dependencies, dead files, file sizes.
+//! Rules that the compiler doesn't check: allowed dependencies, dead files, sizes, links.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,6 +6,9 @@ use std::path::{Path, PathBuf};
 
 /// Maximum number of lines in a file.
 const LINES_MAX: usize = 700;
+/// Maximum number of lines in a crate, without files of tests, and of files in a folder that is no list of rules or commands.
+const CRATE_LINES_MAX: usize = 18_000;
+const FOLDER_FILES_MAX: usize = 30;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -18,18 +21,22 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }
 
-/// Returns all Rust files below `dir`.
 fn rust_files(dir: &Path) -> Vec<PathBuf> {
+    files(dir, "rs")
+}
+
+/// Returns all files with this extension below `dir`.
+fn files(dir: &Path, extension: &str) -> Vec<PathBuf> {
     let entries = fs::read_dir(dir).unwrap_or_else(|e| panic!("{}: {e}", dir.display()));
-    let mut files = Vec::new();
+    let mut found = Vec::new();
     for path in entries.map(|entry| entry.unwrap().path()) {
         if path.is_dir() {
-            files.extend(rust_files(&path));
-        } else if path.extension().is_some_and(|ext| ext == "rs") {
-            files.push(path);
+            found.extend(files(&path, extension));
+        } else if path.extension().is_some_and(|ext| ext == extension) {
+            found.push(path);
         }
     }
-    files
+    found
 }
 
 fn packages() -> Vec<PathBuf> {
@@ -93,7 +100,7 @@ fn packages_have_only_allowed_dependencies() {
     for package in packages() {
         let name = package.file_name().and_then(|name| name.to_str()).unwrap();
         let allowed = arrows.get(name).unwrap_or_else(|| {
-            panic!("{name} has no list of dependencies: add it here and to ARCHITECTURE.md")
+            panic!("{name} has no list of dependencies: add it here and to docs/internals/architecture.md")
         });
         let manifest = read(&package.join("Cargo.toml"));
         let dependencies = manifest.split("[dependencies]").nth(1).unwrap_or("");
@@ -321,4 +328,98 @@ fn no_file_is_too_long() {
             assert!(lines <= LINES_MAX, "{} has {lines} lines", file.display());
         }
     }
+}
+
+#[test]
+fn no_crate_or_folder_is_too_large() {
+    for package in packages() {
+        let files = rust_files(&package.join("src"));
+        let is_test = |file: &&PathBuf| {
+            file.iter()
+                .any(|part| part == "tests" || part == "tests.rs")
+        };
+        let lines: usize = files
+            .iter()
+            .filter(|it| !is_test(it))
+            .map(|it| read(it).lines().count())
+            .sum();
+        assert!(
+            lines <= CRATE_LINES_MAX,
+            "{} has {lines} lines",
+            package.display()
+        );
+        for folder in files
+            .iter()
+            .filter_map(|it| it.parent())
+            .collect::<BTreeSet<_>>()
+        {
+            let count = files
+                .iter()
+                .filter(|it| it.parent() == Some(folder))
+                .count();
+            let is_list = folder.ends_with("rules") || folder.ends_with("command");
+            assert!(
+                is_list || count <= FOLDER_FILES_MAX,
+                "{} has {count} files",
+                folder.display()
+            );
+        }
+    }
+}
+
+/// Returns the anchors of a page's headings.
+fn anchors(page: &Path) -> BTreeSet<String> {
+    let anchor = |heading: &str| {
+        let kept = heading.trim_start_matches('#').trim().to_lowercase();
+        kept.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "")
+            .replace(' ', "-")
+    };
+    read(page)
+        .lines()
+        .filter(|line| line.starts_with('#'))
+        .map(anchor)
+        .collect()
+}
+
+#[test]
+fn links_lead_somewhere_and_every_page_is_in_the_book() {
+    let (root, mut broken) = (root(), Vec::new());
+    let (book, contents) = (
+        files(&root.join("docs"), "md"),
+        read(&root.join("docs/SUMMARY.md")),
+    );
+    for page in book.iter().filter(|it| !it.ends_with("SUMMARY.md")) {
+        let name = page.strip_prefix(root.join("docs")).unwrap().display();
+        assert!(
+            contents.contains(&format!("({name})")),
+            "SUMMARY.md lacks {name}"
+        );
+    }
+    let others = [
+        "README.md",
+        "CONTRIBUTING.md",
+        "SECURITY.md",
+        "examples/lockd/README.md",
+        "examples/monitoring/README.md",
+    ];
+    for page in book.into_iter().chain(others.map(|it| root.join(it))) {
+        let text = read(&page);
+        let prose: String = text.split("```").step_by(2).collect();
+        let links = prose
+            .split("](")
+            .skip(1)
+            .filter_map(|it| it.split(')').next());
+        for link in links.filter(|it| !it.starts_with("http")) {
+            let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if path.is_empty() {
+                page.clone()
+            } else {
+                page.parent().unwrap().join(path)
+            };
+            if !target.exists() || !anchor.is_empty() && !anchors(&target).contains(anchor) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    assert!(broken.is_empty(), "{broken:#?}");
 }

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Who belongs to a cluster, and who owns what in it.
 //!
 //! The [`Registry`] is a replicated state: the peers, their processes, and *groups* of *items*, each of which has one owner at most. A

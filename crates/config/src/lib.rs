@@ -62,6 +62,7 @@ mod diagnostic;
 mod document;
 mod knet;
 mod line;
+#[doc(hidden)]
 pub mod lint;
 mod local;
 mod logging;

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! The daemon's control protocol: requests, answers, and a client.
 //!
 //! A connection carries one request, which is a line of JSON, and its answer: one line, or a line per event for a client that

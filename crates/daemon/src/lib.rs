@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! The daemon: runs the node of a corosync.conf in the foreground.
 
 mod answers;

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Why a cluster split or stopped.
 //!
 //! ```text

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! The server side of corosync's local IPC (libqb), by which programs talk to the daemon.
 //!
 //! A client connects to the socket of a [`Service`] and receives the names of three rings in shared memory: for requests, responses

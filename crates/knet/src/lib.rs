@@ -77,6 +77,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+#[doc(hidden)]
 pub mod compress;
 mod config;
 pub mod crypto;
@@ -89,6 +90,7 @@ mod knet;
 mod link;
 mod mtu;
 mod outbox;
+#[doc(hidden)]
 pub mod packet;
 mod policy;
 mod round_trip;

@@ -1,4 +1,4 @@
-//! Checks that docs/QUESTIONS.md shows the output of `ringwright explain`, and that each answer fits a terminal.
+//! Checks that docs/diagnosing/questions.md shows the output of `ringwright explain`, and that each answer fits a terminal.
 //!
 //! `INSTA_UPDATE=always` rewrites the answers, as it does all recorded outputs.
 
@@ -32,7 +32,7 @@ fn explain(line: &str) -> String {
 
 #[test]
 fn page_shows_current_answers() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/QUESTIONS.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/diagnosing/questions.md");
     let text = fs::read_to_string(&page).expect("the page");
     let mut expected = String::new();
     let mut lines = text.lines();

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Talks to the Linux kernel, beyond plain sockets, and to other programs on the host.
 //!
 //! - [`follow`] keeps a table of [`Interfaces`] up to date; [`watch`] reduces it to what a node needs to know before it binds:

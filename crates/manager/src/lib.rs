@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Keeps the resources of a cluster running: all members share one configuration and compute the same placement, and each
 //! carries out its own part.
 //!

@@ -29,7 +29,11 @@ pub use io::{Input, Output};
 pub use member::{Member, MemberState};
 pub use node::Node;
 #[cfg(feature = "resources")]
-pub use ringwright_manager::{self as manager, resource};
+#[doc(hidden)]
+pub use ringwright_manager as manager;
+#[cfg(feature = "resources")]
+#[doc(inline)]
+pub use ringwright_manager::resource;
 pub use ringwright_totem::cmap::Value as CmapValue;
 pub use ringwright_totem::wire::Arena;
 pub use ringwright_totem::wire::service::cfg::KillReason;
@@ -37,8 +41,10 @@ pub use ringwright_totem::wire::service::cpg::GroupName;
 pub use ringwright_totem::wire::service::votequorum::DeviceName;
 pub use ringwright_totem::{
     ConfigError, DeviceCall, Event, Instant, LinkHint, NET_MTU_DEFAULT, NET_MTU_RANGE, NodeId,
-    PAYLOAD_MAX, QuorumCall, Rejected, RingId, Stable, Target, group, quorum, ring,
+    PAYLOAD_MAX, QuorumCall, Rejected, RingId, Stable, Target,
 };
+#[doc(no_inline)]
+pub use ringwright_totem::{group, quorum, ring};
 
 /// Runs the examples of the README as tests.
 #[cfg(doctest)]

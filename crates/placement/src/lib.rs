@@ -27,7 +27,7 @@ mod summary;
 
 /// Runs the examples of the guide as tests.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/PLACEMENT.md")]
+#[doc = include_str!("../../../docs/embedding/placement.md")]
 struct Guide;
 
 pub use constraint::{IneffectiveConstraint, ineffective_constraints};
@@ -38,6 +38,7 @@ pub use placement::{
 };
 pub use reason::{Cause, Reason};
 pub use release::Release;
+#[doc(no_inline)]
 pub use ringwright_cib::{self as cib, Cib};
 pub use rule::next_date;
 pub use state::Role;

@@ -29,7 +29,7 @@
 //! | growing, shrinking, replacing | [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
 //! | messages in one order | [`Node::join`] |
 //!
-//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/EMBEDDING.md` has the guarantees.
+//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/embedding/cluster.md` has the guarantees.
 //!
 //! # Beside corosync
 //! [`Driver::start`] runs a [`ringwright_node::Node`] with any transport and store, for example in a ring of corosync nodes.
@@ -65,12 +65,15 @@ mod ended;
 mod feed;
 mod files;
 pub mod from_conf;
+#[doc(hidden)]
 pub mod host;
+#[doc(hidden)]
 pub mod journal;
 mod knet;
 mod log;
 mod network;
 mod node;
+#[doc(hidden)]
 pub mod private_files;
 mod repeats;
 pub mod replica;
@@ -90,6 +93,7 @@ pub use absent::NoExecutor;
 #[cfg(not(feature = "resources"))]
 use absent::{self as resources, Executor};
 pub use address::Address;
+#[doc(hidden)]
 pub use alarm::Alarm;
 pub use builder::{BuildError, Builder};
 use cluster::Handle as ClusterHandle;
@@ -106,11 +110,14 @@ pub use replica::{Replica, State};
 pub use resources::{Executor, NoExecutor};
 pub use ringwright_knet::{LinkStats, LinkStatus};
 pub use ringwright_node as sans_io;
-pub use ringwright_node::{GroupName, NodeId, group};
+#[doc(no_inline)]
+pub use ringwright_node::group;
+pub use ringwright_node::{GroupName, NodeId};
 pub use secret::key_file;
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
 pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};
+#[doc(hidden)]
 pub use statistics::{KnetStatistics, Statistics, Times};
 pub use store::{FileStore, MemoryStore, Store};
 pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
@@ -119,3 +126,9 @@ pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// The examples of the book are tests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/embedding/cluster.md")]
+#[doc = include_str!("../../../docs/embedding/replicas.md")]
+struct Book;

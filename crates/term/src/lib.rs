@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Shared parts of ringwright's programs: errors with an exit status, text fitted to the terminal, and the
 //! corosync.conf files named on a command line, with diagnostics drawn in them.
 

@@ -58,8 +58,10 @@ pub mod group;
 mod id;
 pub mod quorum;
 pub mod ring;
+#[doc(hidden)]
 pub mod sync;
 mod time;
+#[doc(hidden)]
 pub mod wire;
 
 pub use engine::{

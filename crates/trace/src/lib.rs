@@ -1,8 +1,14 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! What a cluster did, for people to read.
 //!
 //! `decode` reads captures, and `journal` a node's journal. `story` puts a timeline into words, `figure` draws it, and `html` makes a page
 //! of both.
-#![expect(missing_docs, reason = "only ringwright's own programs use it")]
+#![expect(
+    missing_docs,
+    clippy::missing_panics_doc,
+    reason = "only ringwright's own programs use it"
+)]
 
 pub mod decode;
 pub mod escape;

@@ -1,7 +1,7 @@
 //! A healthy, connected majority goes on serving while other nodes have faults: none of it is excluded, its messages are delivered in
 //! time, and its resources stay where they are.
 //!
-//! Source: docs/INVARIANTS.md.
+//! Source: docs/internals/invariants.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! At no time do two machines hold the same resource.
 //!
 //! A machine holds an address until the end of its lease, even if the node's process ends, and everything else until it
-//! is stopped. Source: docs/INVARIANTS.md, which also lists the exceptions, such as leases that are switched off.
+//! is stopped. Source: docs/internals/invariants.md, which also lists the exceptions, such as leases that are switched off.
 
 use std::collections::BTreeMap;
 

@@ -109,7 +109,7 @@ impl Draft {
     /// Returns the latest time at which three nodes that started together at zero are in one ring. corosync usually needs less
     /// than a second. But if two nodes agree on a ring just as the third one sends its join, the node that received the join
     /// doesn't forward the commit token, and the other ignores joins until the token timeout expires: about one start in a
-    /// thousand. ringwright listens (docs/PROTOCOL.md, "Knowing deviations").
+    /// thousand. ringwright listens (docs/internals/protocol.md, "Knowing deviations").
     fn formed(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "1",

@@ -1,4 +1,4 @@
-//! Every combination of damage on three disks, and what comes of it. `docs/REPLICAS.md` has the table.
+//! Every combination of damage on three disks, and what comes of it. `docs/embedding/replicas.md` has the table.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -193,7 +193,7 @@ fn the_document_has_the_table() {
         }
     }
     assert!(
-        include_str!("../../../docs/REPLICAS.md").contains(&table),
+        include_str!("../../../docs/embedding/replicas.md").contains(&table),
         "{table}"
     );
 }

@@ -76,6 +76,10 @@ impl Words {
         self.words.get(self.at).map(String::as_str)
     }
 
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "`peek` and the other steps need the words themselves"
+    )]
     pub fn next(&mut self) -> Option<String> {
         let word = self.words.get(self.at).cloned();
         self.at += usize::from(word.is_some());

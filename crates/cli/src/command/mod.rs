@@ -35,8 +35,51 @@ mod tag;
 mod utilization;
 mod validate;
 
+use std::fmt::Write as _;
+
 use clap::{Parser, Subcommand};
 use ringwright_term::Outcome;
+
+/// The commands in the order of `--help`.
+const GROUPS: [(&str, &str); 5] = [
+    (
+        "Run and watch a cluster",
+        "node status members links quorum cmap reload cpg events metrics keygen",
+    ),
+    (
+        "Configure resources",
+        "resource stonith constraint property tag alert cib cluster config",
+    ),
+    ("Find out why", "explain check place decode replay"),
+    ("Try and measure", "demo sim bench"),
+    ("Install", "completions manual"),
+];
+
+/// Returns the layout of `--help`, as clap has only one list of commands.
+fn help_template() -> String {
+    let (all, bold) = (
+        Command::augment_subcommands(clap::Command::default()),
+        anstyle::Style::new().bold(),
+    );
+    let (heading, width) = (
+        bold.underline(),
+        ringwright_term::width(140).saturating_sub(15),
+    );
+    let mut text = String::from("{about}\n\n{usage-heading} {usage}\n");
+    for (title, names) in GROUPS {
+        let _ = writeln!(text, "\n{heading}{title}:{heading:#}");
+        for name in names.split(' ') {
+            let about = all
+                .find_subcommand(name)
+                .and_then(clap::Command::get_about)
+                .expect("a command with a description");
+            let about = ringwright_term::wrapped(&about.to_string(), width)
+                .replace('\n', "\n               ");
+            let _ = writeln!(text, "  {bold}{name:<13}{bold:#}{about}");
+        }
+    }
+    format!("{text}\n{heading}Options:{heading:#}\n{{options}}{{after-help}}")
+}
 
 /// The command line.
 #[derive(Debug, Parser)]
@@ -46,6 +89,7 @@ use ringwright_term::Outcome;
     about = "A cluster node that is wire compatible with corosync 3.1",
     arg_required_else_help = true,
     disable_help_subcommand = true,
+    help_template = help_template(),
     after_help = "\
 Examples:
   ringwright demo
@@ -144,5 +188,30 @@ impl Command {
             Self::Completions(command) => command.run(),
             Self::Manual(command) => command.run(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn the_help_lists_every_command_once() {
+        let (command, mut listed) = (
+            Cli::command(),
+            GROUPS
+                .iter()
+                .flat_map(|it| it.1.split(' '))
+                .collect::<Vec<_>>(),
+        );
+        let mut all: Vec<_> = command
+            .get_subcommands()
+            .map(clap::Command::get_name)
+            .collect();
+        all.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, all);
     }
 }

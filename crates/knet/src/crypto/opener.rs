@@ -8,6 +8,7 @@ use super::envelope::Envelope;
 use super::{Cipher, Credentials, Hash, Key, RustCrypto, Suite};
 
 /// Decrypts a cluster's datagrams given only the key, for tools that read a capture.
+#[doc(hidden)]
 pub struct Opener {
     /// Every cipher for each hash. The last match comes first.
     envelopes: Vec<Vec<Envelope>>,

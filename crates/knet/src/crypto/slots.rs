@@ -11,6 +11,7 @@ use super::{Cipher, Credentials, Provider, RustCrypto, Suite};
 use crate::stats::Stats;
 
 /// Encrypts packets for sending, and decrypts received datagrams.
+#[doc(hidden)]
 pub struct Slots {
     provider: Box<dyn Provider>,
     salts: Salts,

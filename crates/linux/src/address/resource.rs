@@ -1,5 +1,5 @@
 //! The operations of `ocf:heartbeat:IPaddr2` for addresses that ringwright holds itself. They return the same exit codes as the
-//! script for the same parameters wherever that makes sense (`docs/RESOURCES.md` lists the exceptions).
+//! script for the same parameters wherever that makes sense (`docs/operating/resources.md` lists the exceptions).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

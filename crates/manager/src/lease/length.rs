@@ -1,7 +1,7 @@
 //! How long this node's leases are by default: just long enough to outlast what the ring sits out, as it is now.
 //!
 //! All members know a limit, and wait that long for a lost node unless it has promised less. A node promises less once none of its
-//! leases is longer. It gives longer ones only when all members have heard of that. The proof is in `docs/INVARIANTS.md`.
+//! leases is longer. It gives longer ones only when all members have heard of that. The proof is in `docs/internals/invariants.md`.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;

@@ -1,6 +1,6 @@
 //! Leases on addresses: how long this node may hold them, and how long it waits for other nodes' leases to expire.
 //!
-//! The arithmetic is in `docs/INVARIANTS.md`.
+//! The arithmetic is in `docs/internals/invariants.md`.
 
 pub(crate) mod length;
 pub(crate) mod option;

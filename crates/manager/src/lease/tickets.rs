@@ -2,7 +2,7 @@
 //!
 //! A kernel can only compare a request with what it was told, and write a fixed proof into its answer. Both travel in clear. So each
 //! holder has a ticket of its own, which it tells the members over the ring, and replaces before it can hold anything again.
-//! `docs/INVARIANTS.md` says why a recorded request or proof is then of no use.
+//! `docs/internals/invariants.md` says why a recorded request or proof is then of no use.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;

@@ -3,7 +3,7 @@
 //! A paused process stops the token for all members, and without tokens a holder has no evidence that its ring is alive. It
 //! then asks the other members directly. If members with more than half of all votes answer that they are still on its ring, no other
 //! ring was quorate when it asked. A member remembers which nodes it has vouched for, and reports this in every later membership: the
-//! wait for their leases then starts from that time. The proof is in `docs/INVARIANTS.md`.
+//! wait for their leases then starts from that time. The proof is in `docs/internals/invariants.md`.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;

@@ -82,7 +82,7 @@ impl Node {
     /// ```
     ///
     /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters at the cluster's first start, when one node's becomes that
-    /// of all. `docs/REPLICAS.md` describes the guarantees and their cost.
+    /// of all. `docs/embedding/replicas.md` describes the guarantees and their cost.
     ///
     /// # Errors
     /// When awaited: an [`OpenError`], for example if there is no directory, or the replica runs already.

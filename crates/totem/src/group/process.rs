@@ -60,6 +60,7 @@ pub enum Event {
 
 /// A part of a message that is too long to be sent at once. Members get the whole message if it has up to 16 MiB, and
 /// otherwise an [`Event::Part`](crate::Event::Part) for each part.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Part {
@@ -89,6 +90,7 @@ struct Group {
 }
 
 /// All groups, as seen by one node.
+#[doc(hidden)]
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Groups {

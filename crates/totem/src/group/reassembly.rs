@@ -50,6 +50,7 @@ struct Partial {
 }
 
 /// Partially received messages, per sender.
+#[doc(hidden)]
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Reassembly {

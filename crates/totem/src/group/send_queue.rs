@@ -52,6 +52,7 @@ impl Queued {
 ///
 /// Messages are packed as late as possible. One that is partially sent when the configuration changes is resent from the start,
 /// so that all members of the new configuration deliver it.
+#[doc(hidden)]
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct SendQueue {

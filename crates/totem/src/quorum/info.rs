@@ -6,6 +6,7 @@ use crate::NodeId;
 use crate::wire::service::votequorum::DeviceName;
 
 /// Flags of [`Info`], as returned by `votequorum_getinfo`.
+#[doc(hidden)]
 pub mod info_flag {
     /// `two_node` is on. This and the flags up to [`ALLOW_DOWNSCALE`] describe the node that answers.
     pub const TWO_NODE: u32 = 1;

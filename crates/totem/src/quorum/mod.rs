@@ -22,6 +22,7 @@ mod info;
 mod node;
 mod options;
 mod rules;
+#[doc(hidden)]
 pub mod scenario;
 mod sync;
 mod tally;
@@ -49,6 +50,7 @@ use sync::Sync;
 pub const DEVICE: NodeId = NodeId(0);
 
 /// An action requested by [`Votequorum`], to be carried out in order.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
@@ -76,6 +78,7 @@ pub enum Output {
 /// The votequorum service of one node.
 ///
 /// Drain [`Votequorum::poll_output`] after each call: every call adds a few entries, and the queue is unbounded.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Votequorum {

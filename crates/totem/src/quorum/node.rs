@@ -3,6 +3,7 @@
 /// Flags of a NODEINFO message and of a node's record.
 ///
 /// Source: the node flags of corosync 3.1.7's votequorum.
+#[doc(hidden)]
 pub mod flag {
     /// The node was quorate when it sent the message.
     pub const QUORATE: u32 = 1;

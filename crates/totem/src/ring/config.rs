@@ -6,6 +6,7 @@ use super::timing::Timing;
 use crate::NodeId;
 
 /// Configuration of a ring.
+#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct RingConfig {
     pub(super) me: NodeId,

@@ -7,6 +7,7 @@ use crate::{Instant, RingId};
 /// The token's last two visits to this node on one ring.
 ///
 /// Between two visits the token passed through every member, so all of them were still participating at `previous`.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Visits {
@@ -21,6 +22,7 @@ pub struct Visits {
 }
 
 /// What decides how long a ring may be without its token.
+#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Conditions {

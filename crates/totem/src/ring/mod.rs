@@ -25,6 +25,7 @@ mod flow;
 mod gather;
 mod hints;
 mod judgement;
+#[doc(hidden)]
 pub mod keys;
 mod lists;
 mod mode;
@@ -34,7 +35,7 @@ mod overdue;
 mod pace;
 mod pings;
 mod recovery;
-mod reservation;
+#[doc(hidden)]
 pub mod seq;
 mod sequence;
 mod stats;
@@ -95,6 +96,7 @@ pub struct Configuration {
 }
 
 /// An action requested by the ring, to be carried out in order.
+#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Persist this ring sequence before carrying out any later output.

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use super::Output;
 use super::context::Context;
-use super::reservation::Reservation;
+use super::sequence::reservation::Reservation;
 use crate::NodeId;
 
 impl Context {

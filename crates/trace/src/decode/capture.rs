@@ -111,6 +111,7 @@ impl Capture {
     }
 
     /// Returns the next frame; fails if the file can't be read any further.
+    #[expect(clippy::should_implement_trait, reason = "an error ends the capture")]
     pub fn next(&mut self) -> Result<Option<Item>, Failure> {
         if let Some(item) = self.waiting.pop_front() {
             return Ok(Some(item));
@@ -190,6 +191,6 @@ fn describe(error: &PcapReadError) -> String {
             "the file ends within it".into()
         }
         PcapReadError::Io(source) => source.to_string(),
-        other => other.to_string(),
+        PcapReadError::Validation(error) => error.to_string(),
     }
 }

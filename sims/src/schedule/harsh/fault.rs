@@ -80,7 +80,7 @@ impl Fault {
         Self::Stranger,
     ];
 
-    /// The faults that every ring sits out if they are short. Source: docs/OPERATING.md, "Failure detection".
+    /// The faults that every ring sits out if they are short. Source: docs/operating/node.md, "Failure detection".
     pub(super) const HARMLESS: &[Self] = &[
         Self::SlowDisk,
         Self::Pause,

@@ -63,7 +63,7 @@ impl fmt::Display for Failure {
 
 impl Error for Failure {}
 
-/// Runs a test under the faults of many seeds, on all cores. `docs/SIMULATING.md` has an example.
+/// Runs a test under the faults of many seeds, on all cores. `docs/simulating/your-program.md` has an example.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Search {

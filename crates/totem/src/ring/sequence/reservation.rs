@@ -6,7 +6,7 @@
 
 use core::time::Duration;
 
-use super::sequence::RING_SEQ_MAX;
+use super::RING_SEQ_MAX;
 use crate::{Instant, NodeId};
 
 /// Distance between the highest known ring sequence and the stored one: 64 rings. More is stored when half of it is used.
@@ -14,7 +14,7 @@ const AHEAD: u64 = 256;
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Reservation {
+pub(in crate::ring) struct Reservation {
     /// The highest sequence that is known to be stored.
     stored: u64,
     /// The sequence that is being stored, and since when. One write runs at a time.
@@ -22,7 +22,7 @@ pub(super) struct Reservation {
     /// The highest sequence that a ring may need.
     wanted: u64,
     /// A node outside the ring that waits for this write.
-    pub(super) caller: Option<NodeId>,
+    pub(in crate::ring) caller: Option<NodeId>,
 }
 
 fn ahead_of(seq: u64) -> u64 {
@@ -31,7 +31,7 @@ fn ahead_of(seq: u64) -> u64 {
 
 impl Reservation {
     /// Returns a first reservation beyond `seq`. The caller stores [`Reservation::stored`] before it goes on.
-    pub(super) fn new(seq: u64) -> Self {
+    pub(in crate::ring) fn new(seq: u64) -> Self {
         Self {
             stored: ahead_of(seq),
             writing: None,
@@ -40,12 +40,12 @@ impl Reservation {
         }
     }
 
-    pub(super) fn stored(&self) -> u64 {
+    pub(in crate::ring) fn stored(&self) -> u64 {
         self.stored
     }
 
     /// Records that a ring may need `seq`. Returns the sequence to write now, if any.
-    pub(super) fn want(&mut self, seq: u64, now: Instant) -> Option<u64> {
+    pub(in crate::ring) fn want(&mut self, seq: u64, now: Instant) -> Option<u64> {
         self.wanted = self.wanted.max(seq);
         let next = ahead_of(self.wanted);
         let is_short = self.wanted > self.stored || next > self.stored.saturating_add(AHEAD / 2);
@@ -53,14 +53,14 @@ impl Reservation {
     }
 
     /// Records a completed write. Returns the highest wanted sequence, or `None` if no such write was under way.
-    pub(super) fn on_written(&mut self, seq: u64) -> Option<u64> {
+    pub(in crate::ring) fn on_written(&mut self, seq: u64) -> Option<u64> {
         self.writing.take_if(|(writing, _)| *writing == seq)?;
         self.stored = seq;
         Some(self.wanted)
     }
 
     /// Returns true if the next ring has waited for the disk for longer than `limit`.
-    pub(super) fn is_stuck(&self, now: Instant, limit: Duration) -> bool {
+    pub(in crate::ring) fn is_stuck(&self, now: Instant, limit: Duration) -> bool {
         let is_late = |(_, since): (u64, Instant)| now.since(since) > limit;
         self.wanted > self.stored && self.writing.is_some_and(is_late)
     }

@@ -5,6 +5,8 @@
 //! cluster. But it repeats its JOIN and is not on a ring with us, while a forged JOIN is contradicted by the real node's next
 //! message.
 
+pub(super) mod reservation;
+
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
