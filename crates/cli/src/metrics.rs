@@ -315,9 +315,9 @@ mod tests {
         let output = text(Some(&snapshot));
         for line in [
             "ringwright_up 1.0",
-            "ha_cluster_corosync_quorate{} 1.0",
+            "ha_cluster_corosync_quorate 1.0",
             "ha_cluster_corosync_quorum_votes{type=\"expected_votes\"} 3.0",
-            "ha_cluster_corosync_ring_errors{} 1.0",
+            "ha_cluster_corosync_ring_errors 1.0",
             "ringwright_link_up{node=\"b\",number=\"1\",address=\"10.0.0.2\"} 0.0",
             "# TYPE ringwright_ring_operational_entered_total counter",
             "ringwright_ring_operational_entered_total 4",
