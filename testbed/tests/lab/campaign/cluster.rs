@@ -190,7 +190,8 @@ impl Cluster {
 
     pub(super) fn create_resources(&self) {
         let names: Vec<_> = self.hosts().map(|host| format!("n{host}")).collect();
-        let online = format!("Online: {}", names.join(" "));
+        let bracket = if self.setup.pacemaker { "" } else { "[ " };
+        let online = format!("Online: {bracket}{}", names.join(" "));
         let is_online = || {
             self.ask(20, "status nodes")
                 .is_ok_and(|it| it.contains(&online))
