@@ -209,6 +209,7 @@ enum Kind {
     Bool,
     Number,
     Percentage,
+    /// A time in whole seconds, minutes or hours, as pcs wants it for a cluster option.
     Time,
     /// A time in any notation that Pacemaker reads, as in agents' operations.
     Interval,

@@ -13,7 +13,7 @@ pub const TIME_MAX: Duration = Duration::from_hours(366 * 24);
 pub enum Strictness {
     /// All that Pacemaker reads, such as `1.5` or `10 Seconds`. This is for acting on a configuration.
     Lenient,
-    /// A whole number with a documented unit, or ISO 8601. This is for accepting a value.
+    /// A whole number with a documented unit, or ISO 8601; 0, or at least a millisecond. This is for accepting a value.
     Documented,
     /// A whole number of seconds, minutes or hours, which is what pcs takes for a cluster option.
     Pcs,
@@ -39,6 +39,11 @@ pub fn parse_duration(text: &str, strictness: Strictness) -> Option<Duration> {
         Strictness::Pcs => has_unit(text, &UNITS[..7]),
     };
     let millis = parse_ms(text).filter(|_| is_accepted)?;
+    // Less than a millisecond becomes 0, which means "never" for a monitor.
+    let vanishes = millis == 0 && text.contains(|c| matches!(c, '1'..='9'));
+    if vanishes && strictness != Strictness::Lenient {
+        return None;
+    }
     Some(Duration::from_millis(millis.unsigned_abs()).min(TIME_MAX))
 }
 

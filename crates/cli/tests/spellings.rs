@@ -6,6 +6,17 @@ const CLUSTER: &str = include_str!("place/cluster.xml");
 const TRUE: &[&str] = &["true", "TRUE", "Yes", "y", "on", "1"];
 const FALSE: &[&str] = &["false", "False", "NO", "n", "Off", "0"];
 
+/// Returns the message of a command that must fail.
+fn refusal(line: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(directory.path().join("cib.xml"), CLUSTER).unwrap();
+    let words: Vec<_> = line.split(' ').collect();
+    let program = env!("CARGO_BIN_EXE_ringwright");
+    let (status, _, err) = support::run(program, words[0], directory.path(), &words[1..], b"");
+    assert_eq!(status, 1, "{line}");
+    err
+}
+
 /// Runs a command on the cluster's file, and returns what then happens when a node is lost.
 fn effect(line: &str) -> String {
     let directory = tempfile::tempdir().unwrap();
@@ -58,4 +69,33 @@ fn scores() {
         &["7", "+7", "007"],
     ];
     compare("resource meta ip resource-stickiness", lists);
+    // A constraint's id contains the digits of its score.
+    for verb in ["prefers", "avoids"] {
+        let line = format!("constraint location ip {verb} n3");
+        compare(&line, lists.map(|it| &it[..2]));
+    }
+}
+
+#[test]
+fn a_time_that_would_become_zero_is_refused() {
+    for line in [
+        "resource op add ip monitor interval=500us",
+        "resource op add ip promote timeout=999usec",
+        "resource meta ip failure-timeout=1us",
+    ] {
+        let message = refusal(&format!("{line} -f cib.xml"));
+        assert!(message.contains("such as 30s"), "{line}: {message}");
+    }
+}
+
+#[test]
+fn a_misspelt_change_is_not_taken_for_a_listing() {
+    for line in [
+        "property -f cib.xml set maintenance-mode=true",
+        "property -f cib.xml unset stonith-enabled",
+        "property -f cib.xml maintenance-mode=true",
+        "property -f cib.xml sett maintenance-mode",
+    ] {
+        assert!(refusal(line).contains("property set NAME=VALUE"), "{line}");
+    }
 }

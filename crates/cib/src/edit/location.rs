@@ -35,7 +35,7 @@ pub fn location(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
                 let value = score(value)?;
                 let opposite = match value.strip_prefix('-') {
                     Some(positive) => positive.to_owned(),
-                    None => format!("-{value}"),
+                    None => format!("-{}", value.trim_start_matches('+')),
                 };
                 let value = if *verb == "avoids" { &opposite } else { value };
                 add(cib, None, target, node, value, force)?;

@@ -86,7 +86,7 @@ fn help_template() -> String {
 #[command(
     name = "ringwright",
     version,
-    about = "A cluster node that is wire compatible with corosync 3.1",
+    about = "A cluster node that is wire compatible with corosync 3.1, and runs resources like Pacemaker",
     arg_required_else_help = true,
     disable_help_subcommand = true,
     help_template = help_template(),
@@ -94,7 +94,7 @@ fn help_template() -> String {
 Examples:
   ringwright demo
   ringwright node -c /etc/corosync/corosync.conf
-  ringwright resource create ClusterIP ocf:heartbeat:IPaddr2 ip=192.168.56.56 cidr_netmask=24 op monitor interval=30s
+  ringwright resource create ClusterIP IPaddr2 ip=192.168.56.56 cidr_netmask=24
   ringwright status
   ringwright quorum
   ringwright cmap runtime.members

@@ -24,7 +24,9 @@ Examples:
   ringwright node -c three.conf --nodeid 2 --state-dir ~/two --control ~/two/control.sock
   ringwright node standby primary";
 
-/// Run a node in the foreground until SIGTERM or SIGINT; it then leaves the ring cleanly
+/// Run a node in the foreground; or set standby, maintenance and attributes
+///
+/// At SIGTERM or SIGINT the node leaves the ring cleanly.
 ///
 /// Diagnostics for the configuration are printed on standard error. Cluster events are logged there and to the file set in
 /// `logging`. Without --name or --nodeid, the node is the nodelist entry with this host's name or one of its addresses. If the

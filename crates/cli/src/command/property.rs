@@ -120,6 +120,12 @@ impl ShowArgs {
             pairs.extend(defaults);
             pairs.sort();
         }
+        let is_known = |name: &&String| pairs.iter().any(|(known, _)| known == *name);
+        if let Some(name) = self.names.iter().find(|name| !is_known(name)) {
+            return Err(Failure::new(format!(
+                "`{name}` is neither set nor has a default; a change is written `property set NAME=VALUE [-f FILE]`"
+            )));
+        }
         pairs.retain(|(name, _)| self.names.is_empty() || self.names.contains(name));
         let mut out = anstream::stdout().lock();
         if self.json {
