@@ -166,6 +166,14 @@ impl Case {
         }
     }
 
+    /// Returns the first host whose log has an error or a message with these words, and the last such entry.
+    pub(crate) fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
+        self.hosts.iter().find_map(|host| {
+            let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
+            Some((host, host.entries(is_it).next_back()?))
+        })
+    }
+
     pub(crate) fn host_name(&self, host: &Host) -> String {
         let is_other = |other: &&Host| host.id.is_some() && other.id == host.id;
         let id = host

@@ -436,17 +436,9 @@ pub(crate) fn exited(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Returns the first host with a corosync message that contains these words, and the last such message.
-fn last_with<'a>(case: &'a Case, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
-    case.hosts.iter().find_map(|host| {
-        let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
-        Some((host, host.entries(is_it).next_back()?))
-    })
-}
-
 /// A second corosync was started beside the one that runs.
 pub(crate) fn runs_already(case: &Case) -> Option<Answer> {
-    let (host, entry) = last_with(case, RUNS_ALREADY)?;
+    let (host, entry) = case.last_with(RUNS_ALREADY)?;
     let name = case.host_name(host);
     Some(Answer {
         confidence: Confidence::Likely,
@@ -460,7 +452,7 @@ pub(crate) fn runs_already(case: &Case) -> Option<Answer> {
 
 /// Memory or the disk is full, but corosync still runs.
 pub(crate) fn no_space(case: &Case) -> Option<Answer> {
-    let (host, entry) = last_with(case, NO_SPACE)?;
+    let (host, entry) = case.last_with(NO_SPACE)?;
     let name = case.host_name(host);
     Some(Answer {
         confidence: Confidence::Likely,
