@@ -102,15 +102,16 @@ impl Property {
                 let pairs: Vec<_> = pairs.collect();
                 configuration.change(|cib| property::set(cib, &pairs, force))?;
             }
-            Some(Command::List(shown)) => shown.run()?,
-            None => self.shown.run()?,
+            Some(Command::List(shown)) => shown.run(true)?,
+            None => self.shown.run(false)?,
         }
         Ok(ExitCode::SUCCESS)
     }
 }
 
 impl ShowArgs {
-    fn run(&self) -> Result<(), Failure> {
+    /// As in pcs, `list` prints nothing for an unknown name. Without that word, the name is more likely a misplaced command.
+    fn run(&self, is_named: bool) -> Result<(), Failure> {
         let mut pairs = property::list(&self.configuration.read()?);
         if self.defaults {
             pairs.clear();
@@ -121,7 +122,7 @@ impl ShowArgs {
             pairs.sort();
         }
         let is_known = |name: &&String| pairs.iter().any(|(known, _)| known == *name);
-        if let Some(name) = self.names.iter().find(|name| !is_known(name)) {
+        if let Some(name) = self.names.iter().find(|name| !is_named && !is_known(name)) {
             return Err(Failure::new(format!(
                 "`{name}` is neither set nor has a default; a change is written `property set NAME=VALUE [-f FILE]`"
             )));
