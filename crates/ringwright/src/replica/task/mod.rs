@@ -416,7 +416,7 @@ impl<S: Machine> Task<S> {
             }
             Output::Stranger(why) => {
                 self.stranger = Some(why);
-                return self.stop(format!("{why}; to join them, delete its files"));
+                return self.stop(format!("{why}; to join them, move its files away, but keep them: if the others have lost their disks, these may be the last copy"));
             }
         }
         Continue(())
