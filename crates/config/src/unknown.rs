@@ -154,20 +154,9 @@ fn nearest<'a>(path: &str, known: impl Iterator<Item = &'a str> + Clone) -> Opti
     })
 }
 
-/// Returns the Levenshtein distance, bounded by the length of a path.
+/// Returns the Levenshtein distance in bytes. Its work is bounded by the length of a path.
 fn distance(a: &str, b: &str) -> usize {
-    let (a, b) = (a.as_bytes(), b.as_bytes());
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.iter().enumerate() {
-        let mut diagonal = i;
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let substituted = diagonal + usize::from(x != y);
-            diagonal = row[j + 1];
-            row[j + 1] = substituted.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
+    strsim::generic_levenshtein(&Vec::from(a), &Vec::from(b))
 }
 
 #[cfg(test)]
