@@ -8,7 +8,7 @@ use regex::{Captures, Regex};
 /// `Dec 20 08:07:56.085`, as syslog, the journal and corosync's own log write it, in some languages.
 static SHORT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
-        r"^(?:[^\W\d_]{3} )?([^\W\d_]{3,5})\.? +(\d{1,2}) (\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?: +|$)",
+        r"^(?:\p{L}{3} )?(\p{L}{3,5})\.? +(\d{1,2}) (\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?: +|$)",
     )
     .expect("a valid expression")
 });
