@@ -301,7 +301,7 @@ pub fn check_option(name: &str, value: &str) -> Result<(), OptionError> {
 }
 
 /// The roles that a configuration can name.
-const ROLES: &[&str] = &[
+pub(crate) const ROLES: &[&str] = &[
     "Started",
     "Stopped",
     "Promoted",

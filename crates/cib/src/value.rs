@@ -8,7 +8,7 @@ use crate::xml::Attrs;
 /// The longest time that a configuration can set; longer ones are capped, as times are added and multiplied.
 pub const TIME_MAX: Duration = Duration::from_hours(366 * 24);
 
-/// Which spellings of a duration are accepted. Each takes those of the next, with the same meaning.
+/// The accepted spellings of a duration. Each level takes those of the next, with the same meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strictness {
     /// All that Pacemaker reads, such as `1.5` or `10 Seconds`. This is for acting on a configuration.

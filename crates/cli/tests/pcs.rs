@@ -36,7 +36,7 @@ struct Line {
     begin: &'static str,
     words: String,
     made: String,
-    /// What the program has printed. That isn't recorded for pcs.
+    /// The program's output. It isn't recorded for pcs.
     said: String,
 }
 

@@ -1,4 +1,4 @@
-//! What commands print for the scheduler's recorded clusters.
+//! The output of commands for the scheduler's recorded clusters.
 
 use std::fs;
 use std::path::Path;

@@ -6,26 +6,29 @@ const CLUSTER: &str = include_str!("place/cluster.xml");
 const TRUE: &[&str] = &["true", "TRUE", "Yes", "y", "on", "1"];
 const FALSE: &[&str] = &["false", "False", "NO", "n", "Off", "0"];
 
-/// Returns the message of a command that must fail.
-fn refusal(line: &str) -> String {
+/// Returns a function that runs commands beside a new copy of the cluster's file.
+fn shell() -> impl Fn(&str) -> support::CommandOutput {
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("cib.xml"), CLUSTER).unwrap();
-    let words: Vec<_> = line.split(' ').collect();
-    let program = env!("CARGO_BIN_EXE_ringwright");
-    let (status, _, err) = support::run(program, words[0], directory.path(), &words[1..], b"");
+    move |line| {
+        let words: Vec<_> = line.split(' ').collect();
+        let program = env!("CARGO_BIN_EXE_ringwright");
+        support::run(program, words[0], directory.path(), &words[1..], b"")
+    }
+}
+
+/// Returns the message of a command that must fail.
+fn refusal(line: &str) -> String {
+    let (status, _, err) = shell()(line);
     assert_eq!(status, 1, "{line}");
     err
 }
 
 /// Runs a command on the cluster's file, and returns what then happens when a node is lost.
 fn effect(line: &str) -> String {
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("cib.xml"), CLUSTER).unwrap();
+    let shell = shell();
     let run = |line: &str| {
-        let words: Vec<_> = line.split(' ').collect();
-        let program = env!("CARGO_BIN_EXE_ringwright");
-        let (status, out, err) =
-            support::run(program, words[0], directory.path(), &words[1..], b"");
+        let (status, out, err) = shell(line);
         assert_eq!(status, 0, "{line}: {err}");
         out
     };

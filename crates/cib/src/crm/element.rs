@@ -28,9 +28,7 @@ const OPTIONS: [&str; 9] = [
 /// Reads `[$id=ID] [SCORE:] [rule …] NAME=VALUE…`, or `$id-ref=ID`.
 pub(super) fn set(words: &mut Words, names: &mut Names, base_id: &str) -> Result<NvSet, EditError> {
     let mut set = NvSet::default();
-    while let Some((name, value)) = words.pair(|name| name.starts_with('$')) {
-        set.attrs.set(&name[1..], &value);
-    }
+    words.attributes(&mut set.attrs);
     if set.attrs.get("id-ref").is_some() {
         return Ok(set);
     }

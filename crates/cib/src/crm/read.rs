@@ -175,9 +175,7 @@ impl Reader<'_> {
                     "meta" => (&mut made.meta, "meta_attributes"),
                     "utilization" => (&mut made.utilization, "utilization"),
                     "operations" => {
-                        while let Some((name, value)) = words.pair(|name| name.starts_with('$')) {
-                            made.operations_attrs.set(&name[1..], &value);
-                        }
+                        words.attributes(&mut made.operations_attrs);
                         continue;
                     }
                     "op" => {

@@ -26,9 +26,7 @@ const DATES: [&str; 14] = [
 /// Reads the words after `rule`.
 pub(super) fn read(words: &mut Words, names: &mut Names, of: &str) -> Result<Rule, EditError> {
     let mut rule = Rule::default();
-    while let Some((name, value)) = words.pair(|name| name.starts_with('$')) {
-        rule.attrs.set(&name[1..], &value);
-    }
+    words.attributes(&mut rule.attrs);
     if rule.attrs.get("id-ref").is_some() {
         return Ok(rule);
     }

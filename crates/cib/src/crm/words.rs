@@ -1,5 +1,6 @@
 //! Statements and their words.
 
+use crate::Attrs;
 use crate::edit::EditError;
 
 /// A line, with those that a backslash joins to it.
@@ -112,6 +113,13 @@ impl Words {
         let pair = (name.to_owned(), value.to_owned());
         self.at += 1;
         Some(pair)
+    }
+
+    /// Reads words such as `$id=ID`, which set the element's XML attributes.
+    pub(super) fn attributes(&mut self, attrs: &mut Attrs) {
+        while let Some((name, value)) = self.pair(|name| name.starts_with('$')) {
+            attrs.set(&name[1..], &value);
+        }
     }
 
     /// Refuses remaining words.

@@ -27,7 +27,7 @@ mod tests;
 pub mod ticket;
 pub mod value;
 
-/// Why an edit, or a text of crmsh, is refused.
+/// The reason for refusing an edit, or a text of crmsh.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct EditError(String);

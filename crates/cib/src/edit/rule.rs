@@ -5,17 +5,9 @@ use super::date::{check_duration, check_spec, date};
 use super::ids::Ids;
 use super::pairs::{Pair, pair};
 use super::{EditResult, refuse};
+use crate::options::ROLES;
 use crate::value::{Strictness, is_score, parse_duration};
 use crate::{Attrs, DateExpression, Expression, Rule, near};
-
-const ROLES: [&str; 6] = [
-    "Started",
-    "Stopped",
-    "Promoted",
-    "Unpromoted",
-    "Master",
-    "Slave",
-];
 
 const OPTIONS: [&str; 6] = [
     "id",
@@ -189,7 +181,8 @@ pub(super) fn is_same(one: &Rule, other: &Rule) -> bool {
 /// Parses a role, also in lower case or by its old name.
 pub(super) fn role(word: &str) -> EditResult<&'static str> {
     let found = ROLES
-        .into_iter()
+        .iter()
+        .copied()
         .find(|role| role.eq_ignore_ascii_case(word));
     match found {
         Some("Master") => Ok("Promoted"),
@@ -197,7 +190,7 @@ pub(super) fn role(word: &str) -> EditResult<&'static str> {
         Some(role) => Ok(role),
         None => refuse(format!(
             "no role named `{word}`{}",
-            near::suggest(word, ROLES)
+            near::suggest(word, ROLES.iter().copied())
         )),
     }
 }

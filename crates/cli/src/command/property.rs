@@ -111,7 +111,7 @@ impl Property {
 
 impl ShowArgs {
     /// As in pcs, `list` prints nothing for an unknown name. Without that word, the name is more likely a misplaced command.
-    fn run(&self, is_named: bool) -> Result<(), Failure> {
+    fn run(&self, says_list: bool) -> Result<(), Failure> {
         let mut pairs = property::list(&self.configuration.read()?);
         if self.defaults {
             pairs.clear();
@@ -122,7 +122,7 @@ impl ShowArgs {
             pairs.sort();
         }
         let is_known = |name: &&String| pairs.iter().any(|(known, _)| known == *name);
-        if let Some(name) = self.names.iter().find(|name| !is_named && !is_known(name)) {
+        if let Some(name) = self.names.iter().find(|name| !says_list && !is_known(name)) {
             return Err(Failure::new(format!(
                 "`{name}` is neither set nor has a default; a change is written `property set NAME=VALUE [-f FILE]`"
             )));
