@@ -1,4 +1,4 @@
-//! What is said about a cause of splits, whichever source has shown it.
+//! The description of a cause of splits, whichever source has shown it.
 
 use std::fmt;
 
@@ -10,9 +10,9 @@ pub(crate) struct Cause {
     /// As in the measurements on real corosync.
     pub(crate) letter: char,
     pub(crate) title: &'static str,
-    /// How it leads to a split. The argument is true if the daemons use knet.
+    /// The steps from this cause to a split. The argument is true if the daemons use knet.
     pub(crate) mechanism: fn(bool) -> &'static str,
-    /// What tells it from other causes on machines with this implementation, with knet or without. Source: the same measurements.
+    /// The signs that tell it from other causes under this implementation, with knet or without. Source: the same measurements.
     pub(crate) signs: fn(Implementation, bool) -> &'static [&'static str],
     pub(crate) advice: Advice,
     /// The number of public reports of clusters on knet with this cause.

@@ -1,6 +1,6 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Why a cluster split or stopped.
+//! This crate finds out why a cluster split or stopped.
 //!
 //! ```text
 //! logs and tools' output ─ logs ─────┐

@@ -1,4 +1,4 @@
-//! What `ringwright explain` prints for every recorded fault.
+//! The output of `ringwright explain` for every recorded fault.
 
 use std::fs;
 use std::path::Path;

@@ -137,7 +137,7 @@ pub struct Manager {
     outputs: VecDeque<Output>,
 }
 
-/// How the caller's instants relate to the time of day, and to this process's start.
+/// The relation of the caller's instants to the time of day, and to this process's start.
 #[derive(Debug, Serialize, Deserialize)]
 struct Clock {
     unix_at_zero: u64,

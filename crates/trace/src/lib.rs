@@ -1,6 +1,6 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! What a cluster did, for people to read.
+//! This crate shows what a cluster did, for people to read.
 //!
 //! `decode` reads captures, and `journal` a node's journal. `story` puts a timeline into words, `figure` draws it, and `html` makes a page
 //! of both.

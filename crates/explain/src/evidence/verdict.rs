@@ -1,4 +1,4 @@
-//! What evidence says about a cause.
+//! The verdict of evidence on a cause.
 
 use super::fact::Mark;
 use crate::cause::Cause;

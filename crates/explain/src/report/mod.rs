@@ -45,7 +45,7 @@ pub struct ExplainArgs {
     pub symptom: Option<String>,
     /// The symptom always occurs.
     pub steady: bool,
-    /// What to simulate.
+    /// The daemons to simulate.
     pub implementations: Implementations,
     /// Schedules per class of fault.
     pub seeds: Option<u64>,

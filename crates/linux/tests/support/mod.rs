@@ -1,4 +1,4 @@
-//! What the tests of this crate share.
+//! Helpers for this crate's tests.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

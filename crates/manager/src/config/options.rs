@@ -1,4 +1,4 @@
-//! What the cluster options say about leases and fencing.
+//! The cluster options for leases and fencing.
 
 use core::time::Duration;
 

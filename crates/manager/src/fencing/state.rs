@@ -1,4 +1,4 @@
-//! What this member knows of fencings, beyond the shared state.
+//! This member's own record of fencings, beyond the shared state.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;

@@ -17,7 +17,7 @@ pub(crate) struct Planning {
     pub(crate) unfinished: Unfinished,
     /// Something has changed since the last plan.
     pub(crate) dirty: bool,
-    /// When time alone may change the plan, in seconds since 1970.
+    /// The moment at which time alone may change the plan, in seconds since 1970.
     pub(crate) recheck: Option<u64>,
     /// Plans in a row since the last input.
     pub(super) plans: u32,
@@ -25,7 +25,7 @@ pub(crate) struct Planning {
     pub(super) impossible: BTreeSet<String>,
     /// Cleanups that wait for the end of a transition with a start.
     pub(super) postponed: Vec<Change>,
-    /// What was already reported: resources that wait for a lease, and overdue steps.
+    /// Resources that wait for a lease, and overdue steps, that were already reported.
     pub(super) reported_waits: BTreeSet<String>,
     pub(super) reported_overdue: BTreeSet<(u32, u32)>,
 }

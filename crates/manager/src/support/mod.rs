@@ -1,4 +1,4 @@
-//! What this manager refuses, or warns about: `refusals` is the one list.
+//! Settings that this manager refuses, or warns about: `refusals` is the one list.
 
 pub(crate) mod constraints;
 pub(crate) mod refusals;

@@ -40,7 +40,7 @@ pub(crate) struct ViewId {
 /// An action in progress: the resource and the operation. `None` for a fencing.
 pub(crate) type InFlight = Option<(String, Operation)>;
 
-/// What a node says about its default leases.
+/// A node's statement of its default leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseTerms {
     /// None will be longer than this.

@@ -1,4 +1,4 @@
-//! What the manager knows of the ring below its group.
+//! The manager's view of the ring below its group.
 
 use alloc::vec::Vec;
 
@@ -10,7 +10,7 @@ use crate::{Instant, NodeId, RingId};
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RingState {
     pub(crate) id: RingId,
-    /// When the ring was installed. While this node is alone, when its first singleton ring was.
+    /// The time of the ring's installation. While this node is alone, that of its first singleton ring.
     pub(crate) since: Instant,
     pub(crate) members: Vec<NodeId>,
     pub(crate) synchronised: bool,

@@ -28,7 +28,7 @@ pub(crate) struct LeaseOption {
     pub(crate) is_default: bool,
 }
 
-/// How far the configuration is on this node's disk.
+/// The progress of storing the configuration on this node's disk.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Storage {
     /// The last configuration passed to the store and when that was, and the last one it has stored.

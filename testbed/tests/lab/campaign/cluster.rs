@@ -24,8 +24,9 @@ pub(super) const ADDRESSES: [(&str, &str); 5] = [
 ];
 /// Each with the seconds that its actions take.
 const SERVICES: [(&str, u32); 2] = [("d1", 0), ("d2", 1)];
-/// How long a machine is off, and how long after a fault a member may still be considered lost.
+/// The time for which a fenced machine is off.
 const BOOT: Duration = Duration::from_secs(2);
+/// A member may still be considered lost for this long after a fault.
 const DOUBT: Duration = Duration::from_secs(5);
 
 /// A fence device. It leaves its input in its host's `/run/power`, and answers once the machine was switched.
@@ -60,10 +61,10 @@ pub(super) struct Setup {
 pub(super) struct Health {
     pub(super) faults: u32,
     pub(super) well_since: Instant,
-    /// When it is started again; `None` while it runs.
+    /// The time of its next start; `None` while it runs.
     pub(super) starts_at: Option<Instant>,
     pub(super) is_paused: bool,
-    /// How often it was killed, stopped or switched off.
+    /// The number of times that it was killed, stopped or switched off.
     pub(super) ends: u32,
 }
 

@@ -36,7 +36,7 @@ const ASKER: u8 = 200;
 
 type Mac = [u8; 6];
 
-/// What the threads beside a test have seen.
+/// The observations of the threads beside a test.
 #[derive(Default)]
 pub(super) struct Watch {
     pub(super) is_over: AtomicBool,
