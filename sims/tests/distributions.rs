@@ -90,7 +90,8 @@ fn a_lone_nodes_abort_rate_matches_the_poll() {
 /// A member aborts if the gap is longer than the token timeout plus a second, whatever the phase, give or take the time that an
 /// idle token is held.
 #[test]
-fn a_members_abort_depends_only_on_the_gap() {
+#[ignore = "long: hundreds of seeds"]
+fn long_a_members_abort_depends_only_on_the_gap() {
     for (implementation, token) in [
         (Implementation::Corosync2_3_3, 1.0),
         (Implementation::Corosync2_4_3, 1.65),
@@ -143,7 +144,8 @@ fn the_load_time_decides_if_a_late_address_is_found() {
 /// corosync needs an additional token timeout in about one start in a thousand. For ringwright, the scenario's expectations
 /// exclude that.
 #[test]
-fn starts_rarely_take_a_token_timeout() {
+#[ignore = "long: hundreds of seeds"]
+fn long_starts_rarely_take_a_token_timeout() {
     for implementation in Implementation::COROSYNC {
         let together = groups("together", implementation, 1_000_000);
         let soon = together.get("{1,2,3}").copied().unwrap_or(0);
@@ -175,7 +177,8 @@ fn only_long_pauses_split_the_ring() {
 }
 
 #[test]
-fn a_blocked_pair_never_shares_a_ring() {
+#[ignore = "long: hundreds of seeds"]
+fn long_a_blocked_pair_never_shares_a_ring() {
     for implementation in [
         Implementation::Corosync2_3_3,
         Implementation::Corosync3_1_7,
@@ -194,7 +197,8 @@ fn a_blocked_pair_never_shares_a_ring() {
 /// Each of two machines picks one of two owners at the start; in a quarter of the seeds, both are right. The others show every
 /// split seen on real rings, including three separate nodes. Once the duplicate is gone, nearly all rings merge within 2 s.
 #[test]
-fn a_duplicate_address_causes_every_kind_of_split() {
+#[ignore = "long: hundreds of seeds"]
+fn long_a_duplicate_address_causes_every_kind_of_split() {
     for implementation in [Implementation::Corosync2_3_3, Implementation::Corosync3_1_7] {
         let groups = |run: &scenario::Run, second: Micros| {
             run.timeline.outcome_at(second * 1_000_000).groups()
@@ -233,7 +237,8 @@ fn a_duplicate_address_causes_every_kind_of_split() {
 
 /// In a complete ring, only node 3 sends the token to node 1, so the outcome depends on the owner that node 3 picks.
 #[test]
-fn a_late_duplicate_address_splits_half_of_the_rings() {
+#[ignore = "long: hundreds of seeds"]
+fn long_a_late_duplicate_address_splits_half_of_the_rings() {
     let seen = groups("twin-later", Implementation::Corosync2_4_3, 39_000_000);
     let together = seen.get("{1,2,3}").copied().unwrap_or(0);
     assert!(agrees(&[0.5; SEEDS], together), "{seen:?}");

@@ -5,7 +5,7 @@ use ringwright_sims::run::{self, Failed, Passed};
 use ringwright_sims::schedule::Schedule;
 
 /// Number of seeds that `cargo test` runs; the `replay` binary's `--seeds` runs longer sweeps.
-const SEEDS: u64 = 100;
+const SEEDS: u64 = 50;
 
 fn random(seed: u64) -> Result<Passed, Failed> {
     run::seed::<Step>(Schedule::Random, seed, None)

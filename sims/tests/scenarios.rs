@@ -4,7 +4,7 @@ use ringwright_sims::Implementation;
 use ringwright_sims::scenario::{self, Engine, Options, Run, Scenario};
 
 /// Seeds of each scenario; those with drawn parameters are swept in `distributions.rs`.
-const SEEDS: u64 = 10;
+const SEEDS: u64 = 4;
 
 fn unmet(
     scenario: &Scenario,

@@ -21,6 +21,11 @@ pub fn inside(test: &str) -> bool {
     again
         .args(unshare)
         .args(["sh", "-c", "\"$@\"; exit $?", "sh"]);
+    run_again(again, test)
+}
+
+/// Runs a test as the last arguments of a command, and checks that it passes. Returns false.
+fn run_again(mut again: Command, test: &str) -> bool {
     again.arg(std::env::current_exe().unwrap());
     again
         .args(["--exact", test, "--ignored", "--nocapture"])
@@ -33,6 +38,49 @@ pub fn inside(test: &str) -> bool {
         "{test} failed in its namespace:\n{said}"
     );
     false
+}
+
+/// Becomes the systemd of new namespaces. It only knows the units in its own `/run`, and can change nothing else on this machine.
+const SYSTEMD: &str = r#"
+mount --bind -o ro /proc/sys /proc/sys
+umount -R /sys/fs/cgroup
+mount -t cgroup2 cgroup2 /sys/fs/cgroup
+mount -t tmpfs run /run
+mkdir -p /run/systemd/system /run/dev
+mount -t tmpfs dev /run/dev
+cp -a /dev/null /dev/zero /dev/random /dev/urandom /run/dev
+mount --move /run/dev /dev
+mount -o remount,bind,ro /
+cd /run/systemd/system
+echo '[Unit]' >sysinit.target
+printf '[Unit]\nWants=dbus.service' >basic.target
+cp /lib/systemd/system/dbus.socket /lib/systemd/system/dbus.service .
+echo $1
+exec setpriv --bounding-set -sys_module,-sys_time,-sys_boot env -i container=test SYSTEMD_UNIT_PATH=/run/systemd/system \
+  SYSTEMD_GENERATOR_PATH=/nonexistent /lib/systemd/systemd --unit basic.target --default-standard-output null >/dev/null 2>&1
+"#;
+
+/// Like [`inside`], with a real systemd as the first process. Units belong in `/run/systemd/system`; all else is read-only.
+pub fn under_systemd(test: &str) -> bool {
+    if std::env::var_os(INSIDE).is_some() {
+        return true;
+    }
+    // systemd takes all control groups below its own.
+    let script = r#"
+        group=$(findmnt -n -o TARGET -t cgroup2 | head -n 1)$(sed -n 's/^0:://p' /proc/self/cgroup)/ringwright-$$
+        mkdir "$group"
+        sh -c 'echo $$ >"$0/cgroup.procs"; exec unshare --net --pid --uts --ipc --cgroup --mount-proc --kill-child sh -ec "$1" - $$' "$group" "$0" | {
+            read -r parent
+            enter="nsenter --all --target $(pgrep --parent "$parent")"
+            $enter timeout 60 sh -c 'until busctl status org.freedesktop.systemd1; do sleep 0.05; done' >/dev/null 2>&1
+            $enter "$@"
+            kill -9 "$parent"
+        }
+        until grep -q 'populated 0' "$group/cgroup.events"; do :; done
+        find "$group" -depth -type d -delete"#;
+    let mut again = Command::new("sh");
+    again.args(["-c", script, SYSTEMD]);
+    run_again(again, test)
 }
 
 /// Runs `ip` with arguments separated by single spaces.

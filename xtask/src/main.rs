@@ -10,7 +10,7 @@ const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in api/; --check"),
     (
         "audit",
-        "licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
+        "docs, the public API, licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
@@ -18,8 +18,12 @@ const TASKS: &[(&str, &str)] = &[
         "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/measurements/performance.md",
     ),
     (
+        "dashboard",
+        "check the example dashboard against Grafana's schema",
+    ),
+    (
         "databases",
-        "cost of faults for a replicated PostgreSQL; --system pacemaker, --agent pgsql",
+        "cost of faults for PostgreSQL, MariaDB, Galera, Redis or haproxy; --agent NAME, --system pacemaker",
     ),
     ("deb", "build Debian packages in target/deb"),
     (
@@ -38,7 +42,7 @@ const TASKS: &[(&str, &str)] = &[
     ("journal", "cost of a journal; SECONDS"),
     (
         "k3s",
-        "downtime of an API behind a floating address, with real etcd",
+        "downtime of real Kubernetes API servers behind a floating address; --timers etcd",
     ),
     ("lab", "tests with real corosync in one ring; NAME"),
     (
@@ -81,6 +85,10 @@ const TASKS: &[(&str, &str)] = &[
         "sanitize",
         "the tests of the crate with unsafe code, under valgrind",
     ),
+    (
+        "watchdog",
+        "self-fencing by softdog in three virtual machines",
+    ),
 ];
 
 /// Commands to run before a release; they take hours on two cores.
@@ -105,6 +113,7 @@ const LONG: &[&str] = &[
     "xtask/sanitize",
     "xtask/lab",
     "xtask/installed",
+    "xtask/watchdog",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
     "cargo build --release --locked",
     "cargo test --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture long_",

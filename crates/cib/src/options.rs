@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::string::String;
 use core::time::Duration;
 
-use self::Kind::{Bool, Interval, Later, Lease, Number, OneOf, Percentage, ReadOnly, Text, Time};
+use self::Kind::{Bool, Interval, Lease, Number, OneOf, Percentage, ReadOnly, Text, Time};
 use crate::value::{Strictness, is_score, parse_bool, parse_duration, parse_score};
 use crate::{Cib, NvSet, Score};
 
@@ -13,61 +13,67 @@ pub const LEASE: &str = "ringwright-lease";
 /// Maximum configurable lease. A node that is cut off blocks its address for this long.
 const LEASE_MAX: Duration = Duration::from_mins(10);
 
-/// All cluster options with their defaults, sorted by name: those that Pacemaker 2.1's programs describe (`pacemaker-controld metadata` and
-/// the like), and ringwright's own.
+const NO_TIMERS: &str = "the ring's own timers decide when a member or its answer is missing";
+const NO_REMOTES: &str = "remote nodes and bundles are not supported";
+const NO_INPUTS: &str =
+    "the scheduler's inputs are not saved; `ringwrightd --journal` records a node";
+const NO_LOCKS: &str = "resources are never locked to a node that was shut down";
+
+/// All cluster options with their defaults, sorted by name: those of Pacemaker 2.1.5 and 3.0.3 (`crm_attribute --list-options=cluster`),
+/// and ringwright's own.
 #[rustfmt::skip]
 const OPTIONS: &[Row] = &[
     option("batch-limit", Number, "0"),
-    option("cluster-delay", Time, "60s"),
+    option("cluster-delay", Time, "60s").unused(NO_TIMERS),
     option("cluster-infrastructure", ReadOnly, ""),
-    option("cluster-ipc-limit", Number, "500"),
+    option("cluster-ipc-limit", Number, "500").unused("the resource manager is part of the daemon"),
     option("cluster-name", ReadOnly, ""),
     option("cluster-recheck-interval", Time, "15min"),
     option("concurrent-fencing", Bool, "false"),
     option("dc-deadtime", Time, "20s"),
     option("dc-version", ReadOnly, ""),
-    option("election-timeout", Time, "2min"),
+    option("election-timeout", Time, "2min").unused(NO_TIMERS),
     option("enable-acl", Bool, "false"),
     option("enable-startup-probes", Bool, "true"),
-    option("fence-reaction", Text, "stop"),
-    option("fence-remote-without-quorum", Later, "false"),
+    option("fence-reaction", Text, "stop").unused("a node that learns of its own fencing rejoins, and `status` warns of its device").renamed("fencing-reaction"),
+    option("fence-remote-without-quorum", Bool, "false").unused(NO_REMOTES),
     option("have-watchdog", ReadOnly, "false"),
-    option("join-finalization-timeout", Time, "30min"),
-    option("join-integration-timeout", Time, "3min"),
+    option("join-finalization-timeout", Time, "30min").unused(NO_TIMERS),
+    option("join-integration-timeout", Time, "3min").unused(NO_TIMERS),
     option("last-lrm-refresh", ReadOnly, ""),
-    option("load-threshold", Percentage, "80%"),
+    option("load-threshold", Percentage, "80%").unused("only node-action-limit and the number of processors limit the agents"),
     option("maintenance-mode", Bool, "false"),
     option("migration-limit", Number, "-1"),
-    option("no-quorum-policy", OneOf(&["demote", "freeze", "ignore", "stop", "suicide"]), "stop"),
+    option("no-quorum-policy", OneOf(&["demote", "freeze", "ignore", "stop"]), "stop"),
     option("node-action-limit", Number, "0"),
     option("node-health-base", Number, "0"),
     option("node-health-green", Number, "0"),
     option("node-health-red", Number, "-INFINITY"),
     option("node-health-strategy", OneOf(&["custom", "migrate-on-red", "none", "only-green", "progressive"]), "none"),
     option("node-health-yellow", Number, "0"),
-    option("node-pending-timeout", Later, "0"),
-    option("pe-error-series-max", Number, "-1"),
-    option("pe-input-series-max", Number, "4000"),
-    option("pe-warn-series-max", Number, "5000"),
+    option("node-pending-timeout", Time, "0").unused("a node on the ring without a resource manager only votes, and is never fenced for it"),
+    option("pe-error-series-max", Number, "-1").unused(NO_INPUTS),
+    option("pe-input-series-max", Number, "4000").unused(NO_INPUTS),
+    option("pe-warn-series-max", Number, "5000").unused(NO_INPUTS),
     option("placement-strategy", OneOf(&["balanced", "default", "minimal", "utilization"]), "default"),
     option("priority-fencing-delay", Time, "0"),
-    option("remove-after-stop", Bool, "false"),
+    option("remove-after-stop", Bool, "false").unused("histories are kept"),
     option(LEASE, Lease, "true"),
     option("shutdown-escalation", Time, "20min"),
     option("shutdown-lock", Bool, "false"),
-    option("shutdown-lock-limit", Time, "0"),
+    option("shutdown-lock-limit", Time, "0").unused(NO_LOCKS),
     option("start-failure-is-fatal", Bool, "true"),
     option("startup-fencing", Bool, "true"),
     option("stonith-action", OneOf(&["off", "poweroff", "reboot"]), "reboot").renamed("fencing-action"),
     option("stonith-enabled", Bool, "true").renamed("fencing-enabled"),
-    option("stonith-max-attempts", Number, "10"),
-    option("stonith-timeout", Time, "60s"),
-    option("stonith-watchdog-timeout", Time, "0"),
+    option("stonith-max-attempts", Number, "10").renamed("fencing-max-attempts"),
+    option("stonith-timeout", Time, "60s").renamed("fencing-timeout"),
+    option("stonith-watchdog-timeout", Time, "0").renamed("fencing-watchdog-timeout"),
     option("stop-all-resources", Bool, "false"),
     option("stop-orphan-actions", Bool, "true").renamed("cancel-removed-actions"),
     option("stop-orphan-resources", Bool, "true").renamed("stop-removed-resources"),
     option("symmetric-cluster", Bool, "true"),
-    option("transition-delay", Time, "0s"),
+    option("transition-delay", Time, "0s").unused("a plan is made at once"),
 ];
 
 #[derive(Debug)]
@@ -76,6 +82,8 @@ struct Row {
     kind: Kind,
     default: &'static str,
     new_name: Option<&'static str>,
+    /// The reason why ringwright's daemon doesn't act on it.
+    unused: Option<&'static str>,
 }
 
 const fn option(name: &'static str, kind: Kind, default: &'static str) -> Row {
@@ -84,6 +92,7 @@ const fn option(name: &'static str, kind: Kind, default: &'static str) -> Row {
         kind,
         default,
         new_name: None,
+        unused: None,
     }
 }
 
@@ -91,6 +100,13 @@ impl Row {
     const fn renamed(self, name: &'static str) -> Self {
         Self {
             new_name: Some(name),
+            ..self
+        }
+    }
+
+    const fn unused(self, why: &'static str) -> Self {
+        Self {
+            unused: Some(why),
             ..self
         }
     }
@@ -174,10 +190,16 @@ impl<'a> Setting<'a> {
 }
 
 impl Cib {
-    /// Returns a cluster option's configured value. Sets with a rule are ignored. As in Pacemaker, the set `cib-bootstrap-options` takes
+    /// Returns a cluster option's configured value, under its new name if that is set. Sets with a rule are ignored. As in Pacemaker, the set `cib-bootstrap-options` takes
     /// precedence, then the set with the highest score, and the last of several with the same score.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<&str> {
+        new_name(name)
+            .and_then(|name| self.option_named(name))
+            .or_else(|| self.option_named(name))
+    }
+
+    pub(crate) fn option_named(&self, name: &str) -> Option<&str> {
         let sets = self.crm_config.iter().rev();
         let with = sets.filter(|set| set.rule.is_none() && set.get(name).is_some());
         let rank = |set: &&NvSet| {
@@ -203,6 +225,28 @@ pub fn new_name(name: &str) -> Option<&'static str> {
     Row::find(name)?.new_name
 }
 
+/// Returns the name that an option had before Pacemaker 3.0.2, if that was another.
+#[must_use]
+pub fn old_name(name: &str) -> Option<&'static str> {
+    OPTIONS
+        .iter()
+        .find(|row| row.new_name == Some(name))
+        .map(|row| row.name)
+}
+
+/// Returns why ringwright's daemon doesn't act on a cluster option, a meta-attribute or an option of operations.
+pub(crate) fn unused(name: &str) -> Option<&'static str> {
+    match name {
+        "container-attribute-target"
+        | "remote-addr"
+        | "remote-allow-migrate"
+        | "remote-connect-timeout"
+        | "remote-port" => Some(NO_REMOTES),
+        "record-pending" => Some("`status` always shows the actions in progress"),
+        _ => Row::find(old_name(name).unwrap_or(name))?.unused,
+    }
+}
+
 /// Values that an option accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
@@ -218,8 +262,6 @@ enum Kind {
     Lease,
     /// Only written by the cluster.
     ReadOnly,
-    /// Newer than Pacemaker 2.1.5, and only read by the scheduler.
-    Later,
 }
 
 impl Kind {
@@ -251,7 +293,6 @@ impl Kind {
                         .is_some_and(|lease| lease <= LEASE_MAX),
                 &["a time such as 5s, 10min at most", "true", "false"],
             ),
-            Later => return Err(OptionError::Unknown),
             ReadOnly => return Err(OptionError::ReadOnly),
         };
         if fits {
@@ -282,9 +323,7 @@ pub enum OptionError {
 
 /// Returns the cluster options that an operator may set, each with its default.
 pub fn defaults() -> impl Iterator<Item = (&'static str, &'static str)> {
-    let own = OPTIONS
-        .iter()
-        .filter(|row| !matches!(row.kind, ReadOnly | Later));
+    let own = OPTIONS.iter().filter(|row| row.kind != ReadOnly);
     own.map(|row| (row.name, row.default))
 }
 
@@ -293,7 +332,7 @@ pub fn defaults() -> impl Iterator<Item = (&'static str, &'static str)> {
 /// # Errors
 /// The option is unknown, or doesn't accept the value.
 pub fn check_option(name: &str, value: &str) -> Result<(), OptionError> {
-    let row = Row::find(name).ok_or(OptionError::Unknown)?;
+    let row = Row::find(old_name(name).unwrap_or(name)).ok_or(OptionError::Unknown)?;
     if let Some(why) = unsupported(name, value) {
         return Err(OptionError::Unsupported(why));
     }
@@ -413,17 +452,19 @@ fn check(known: &[(&str, Kind)], name: &str, value: &str) -> Result<(), OptionEr
 #[must_use]
 pub fn unsupported(name: &str, value: &str) -> Option<&'static str> {
     match name {
-        "no-quorum-policy" if value.eq_ignore_ascii_case("suicide") => Some(
-            "a partition without quorum never fences itself: its leases expire, and it stops its other resources",
-        ),
-        "stonith-watchdog-timeout"
-            if parse_duration(value, Strictness::Lenient).is_none_or(|time| !time.is_zero()) =>
+        "no-quorum-policy"
+            if ["fence", "suicide"]
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(value)) =>
         {
-            Some("watchdogs are not supported: only fence devices fence a node")
+            Some(
+                "a partition without quorum stops its resources; with stonith-watchdog-timeout, a host that can't is reset",
+            )
         }
-        "shutdown-lock" if parse_bool(value) == Some(true) => {
-            Some("resources are never locked to a node that was shut down")
+        "enable-acl" if parse_bool(value) == Some(true) => {
+            Some("only root and the daemon's own user can connect, and both may change everything")
         }
+        "shutdown-lock" if parse_bool(value) == Some(true) => Some(NO_LOCKS),
         _ => None,
     }
 }
@@ -508,7 +549,10 @@ mod tests {
             check_option("cluster-name", "x"),
             Err(OptionError::ReadOnly)
         );
-        let watchdog = check_option("stonith-watchdog-timeout", "10");
-        assert!(matches!(watchdog, Err(OptionError::Unsupported(_))));
+        assert_eq!(check_option("fencing-watchdog-timeout", "30"), Ok(()));
+        assert!(matches!(
+            check_option("enable-acl", "true"),
+            Err(OptionError::Unsupported(_))
+        ));
     }
 }

@@ -21,6 +21,13 @@ pub struct PrimitiveInfo {
     /// True if `target-role` is `Stopped`.
     pub is_stopped: bool,
     pub is_unmanaged: bool,
+    /// False if `requires` lets it start elsewhere before its lost node is fenced.
+    pub needs_fencing: bool,
+}
+
+/// Returns false if `requires` lets a primitive start elsewhere before its lost node is fenced.
+pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
+    !matches!(meta(sets, "requires"), Some("nothing" | "quorum"))
 }
 
 impl PrimitiveInfo {
@@ -32,6 +39,7 @@ impl PrimitiveInfo {
             agent: agent(cib, primitive).ok(),
             priority: priority.unwrap_or(0),
             is_stopped: role.is_some_and(|role| role.eq_ignore_ascii_case("stopped")),
+            needs_fencing: needs_fencing(sets),
             is_unmanaged: is("is-managed", false) || is("maintenance", true),
         }
     }

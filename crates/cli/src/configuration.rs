@@ -1,19 +1,22 @@
 //! Reads and changes the configuration of the cluster or of a file. If the cluster's configuration changes in the meantime, the
 //! change is retried.
 
+use std::cell::RefCell;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use ringwright_cib::agent::Agent;
 use ringwright_cib::edit::EditResult;
-use ringwright_cib::{Cib, Status};
+use ringwright_cib::{Cib, Status, check};
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
 use ringwright_node::manager::{CIB_MAX, ChangeError, STALE};
 use ringwright_term::Failure;
 
+use crate::describe::describe;
 use crate::place::input;
 
 /// Maximum number of retries after concurrent changes.
@@ -59,10 +62,26 @@ impl Configuration {
 
     /// Changes the configuration. `edit` may be called several times; if it fails, nothing changes.
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
-        match &self.file {
+        let warnings = RefCell::new(Vec::new());
+        let edit = |cib: &mut Cib| {
+            let before = ineffective(cib);
+            let answer = edit(cib)?;
+            warnings.replace(
+                ineffective(cib)
+                    .into_iter()
+                    .filter(|it| !before.contains(it))
+                    .collect(),
+            );
+            Ok(answer)
+        };
+        let answer = match &self.file {
             Some(path) => change_file(path, edit),
             None => self.change_cluster(edit),
+        }?;
+        for warning in warnings.take() {
+            anstream::eprintln!("warning: {warning}");
         }
+        Ok(answer)
     }
 
     fn change_cluster<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
@@ -163,6 +182,25 @@ impl Target {
             }
         }
     }
+}
+
+/// Describes the settings that don't do what their author expects.
+fn ineffective(cib: &Cib) -> Vec<String> {
+    // Pacemaker's own agents have the action only to be tested.
+    let needs = |agent: &Agent| {
+        let described = || {
+            describe(agent, true)
+                .ok()
+                .flatten()
+                .filter(|_| agent.provider != "pacemaker")
+        };
+        agent.needs_notifications() || described().is_some_and(|it| it.action("notify").is_some())
+    };
+    [
+        check::without_effect(cib),
+        check::missing_notifications(cib, needs),
+    ]
+    .concat()
 }
 
 /// Returns the document as XML, if it can be parsed again.

@@ -4,6 +4,7 @@ mod agents;
 mod check;
 mod command;
 mod configuration;
+mod describe;
 mod histories;
 mod metrics;
 mod place;
@@ -16,11 +17,12 @@ fn main() -> ExitCode {
     if let Some(status) = agents::run() {
         return status;
     }
-    let mut words: Vec<OsString> = std::env::args_os().collect();
-    // As in `pcs -f FILE resource …`.
-    if words.get(1).is_some_and(|word| word == "-f") && words.len() > 3 {
-        words[1..].rotate_left(2);
-    }
+    let mut words = std::env::args_os();
+    let words: Vec<OsString> = words
+        .next()
+        .into_iter()
+        .chain(command::pcs_order::reordered(words.collect()))
+        .collect();
     let line = words.iter().skip(1).map(|word| word.to_string_lossy());
     if let Some(hint) =
         command::equivalents::equivalent(&line.map(String::from).collect::<Vec<_>>())

@@ -287,7 +287,7 @@ mod tests {
             ..Link::default()
         };
         let neighbour = Neighbour {
-            name: "b".into(),
+            name: "b\"\\\n".into(),
             links: vec![link(0, true), link(1, false)],
             ..Neighbour::default()
         };
@@ -318,7 +318,7 @@ mod tests {
             "ha_cluster_corosync_quorate 1.0",
             "ha_cluster_corosync_quorum_votes{type=\"expected_votes\"} 3.0",
             "ha_cluster_corosync_ring_errors 1.0",
-            "ringwright_link_up{node=\"b\",number=\"1\",address=\"10.0.0.2\"} 0.0",
+            r#"ringwright_link_up{node="b\"\\\n",number="1",address="10.0.0.2"} 0.0"#,
             "# TYPE ringwright_ring_operational_entered_total counter",
             "ringwright_ring_operational_entered_total 4",
         ] {

@@ -4,6 +4,7 @@ mod check;
 mod crm;
 mod demo;
 mod keygen;
+mod options;
 mod pcs;
 mod place;
 mod recorded;

@@ -72,3 +72,43 @@ fn show_matches_crmsh() {
     let theirs = statements(include_str!("crm/shown.txt"));
     assert_eq!(changes(&theirs, &statements(&shown)), "");
 }
+
+/// Each statement has the effect of the one beside it.
+#[test]
+fn statements_change_what_exists() {
+    const START: &str = "primitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\ngroup g a\n";
+    let loaded = |text: &str| {
+        let directory = tempfile::tempdir().unwrap();
+        let (file, crm) = (
+            directory.path().join("cib.xml"),
+            directory.path().join("text"),
+        );
+        std::fs::write(&file, EMPTY).unwrap();
+        std::fs::write(&crm, text).unwrap();
+        run(&["cib", "load", "--force", crm.to_str().unwrap()], &file);
+        statements(&run(&["cib", "show", "--crm"], &file))
+    };
+    for (change, old, new) in [
+        ("modgroup g add b", "g a", "g a b"),
+        ("modgroup g add b before a", "g a", "g b a"),
+        ("modgroup g add b\nmodgroup g remove a", "g a", "g b"),
+        (
+            "monitor b 30s:20s",
+            "b Dummy",
+            "b Dummy op monitor interval=30s timeout=20s",
+        ),
+        ("delete c\ncommit", "primitive c Dummy\n", ""),
+        ("rename c d", "primitive c", "primitive d"),
+        (
+            "crm configure collocation k inf: b c",
+            "g a",
+            "g a\ncolocation k inf: b c",
+        ),
+    ] {
+        assert_eq!(
+            loaded(&format!("{START}{change}\n")),
+            loaded(&START.replace(old, new)),
+            "{change}"
+        );
+    }
+}

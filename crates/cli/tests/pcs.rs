@@ -293,3 +293,68 @@ fn configurations_are_formatted_like_pcs() {
         assert_eq!(output.collect::<String>(), theirs);
     }
 }
+
+/// Returns the change that the last of these commands makes.
+fn change(commands: &[&str]) -> String {
+    let line = |words: &&str| Line {
+        begin: "$ ",
+        words: (*words).to_owned(),
+        made: String::new(),
+        said: String::new(),
+    };
+    let lines: Vec<_> = commands.iter().map(line).collect();
+    let last = play(env!("CARGO_BIN_EXE_ringwright"), &lines)
+        .pop()
+        .unwrap();
+    assert!(last.made.starts_with("@@"), "{last:?}");
+    last.made
+}
+
+/// The recordings lack this, as pcs needs a running systemd for it. A shorter stop would have a healthy node fenced.
+#[test]
+fn units_get_the_timeouts_of_pcs() {
+    assert_eq!(
+        change(&["resource create web systemd:nginx"])
+            .matches("timeout=\"100s")
+            .count(),
+        3
+    );
+}
+
+/// The left lines are those of pcs 0.12.3 and of ansible's role.
+#[test]
+fn newer_spellings_mean_the_same() {
+    let resources = [
+        "resource create a systemd:a",
+        "resource create b systemd:b --group g",
+    ];
+    for (new, old) in [
+        (
+            "constraint location a rule score=9 \"c eq 1 and d eq 2\"",
+            "constraint location a rule score=9 c eq 1 and d eq 2",
+        ),
+        (
+            "constraint location add k a primary score=9",
+            "constraint location add k a primary 9",
+        ),
+        (
+            "constraint colocation add a with b score=9 id=k",
+            "constraint colocation add a with b 9 id=k",
+        ),
+        (
+            "constraint order a then b first-action=stop",
+            "constraint order stop a then b",
+        ),
+        (
+            "resource create c systemd:c group g before b",
+            "resource create c systemd:c --group g --before b",
+        ),
+        (
+            "--future resource create c systemd:c clone meta interleave=true",
+            "resource create c systemd:c clone interleave=true",
+        ),
+    ] {
+        let made = |line| change(&[resources[0], resources[1], line]);
+        assert_eq!(made(new), made(old), "{new}");
+    }
+}

@@ -94,8 +94,6 @@ fn a_time_that_would_become_zero_is_refused() {
 #[test]
 fn a_misspelt_change_is_not_taken_for_a_listing() {
     for line in [
-        "property -f cib.xml set maintenance-mode=true",
-        "property -f cib.xml unset stonith-enabled",
         "property -f cib.xml maintenance-mode=true",
         "property -f cib.xml sett maintenance-mode",
     ] {

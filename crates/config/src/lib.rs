@@ -60,6 +60,7 @@ mod config;
 mod crypto;
 mod diagnostic;
 mod document;
+mod ignored;
 mod knet;
 mod line;
 #[doc(hidden)]
@@ -78,6 +79,7 @@ mod totem;
 mod unknown;
 mod value;
 mod version;
+mod watchdog;
 mod words;
 
 pub use address::network;

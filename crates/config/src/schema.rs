@@ -388,6 +388,7 @@ pub(crate) const KEYS: &[Key] = &[
     key("system.state_dir", Kind::Text),
     key("system.priority", Kind::Priority),
     key("system.watchdog_device", Kind::Text),
+    key("resources.watchdog_device", Kind::Text),
     key("resources.watchdog_timeout", Kind::U32),
     key("resources.system.poll_period", Kind::U64),
     key("resources.system.memory_used.poll_period", Kind::U64),

@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
 use super::report::CmapEntry;
-use super::resources::{NodeState, Resources};
+use super::resources::Resources;
 use super::{ANSWER_MAX, Answer, REQUEST_MAX, Request};
 
 /// The daemon to connect to.
@@ -60,9 +60,8 @@ impl Control {
     /// Returns the cluster's resources once its members agree and nothing is in progress. Fails if that takes longer than
     /// `limit`.
     pub fn wait_idle(&self, limit: Duration) -> Result<Resources, Failure> {
-        let nodes = self.resources()?.nodes;
-        let members = nodes.iter().filter(|node| node.state == NodeState::Online);
-        let wait_members = Some(members.count());
+        // Members may be fenced meanwhile, or join.
+        let wait_members = Some(0);
         self.ask_within(
             &Request::Resources { wait_members },
             limit.max(Duration::from_secs(1)),

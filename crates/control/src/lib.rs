@@ -72,7 +72,7 @@ pub enum Request {
     },
     /// Returns [`resources::Resources`] once as many members as requested agree and no action is in progress.
     Resources {
-        /// Wait for this number of members.
+        /// Wait for this number of members; 0 stands for any number.
         wait_members: Option<usize>,
     },
     /// Returns the [`resources::Nodes`].
@@ -114,7 +114,7 @@ pub enum Answer<T> {
 }
 
 /// Pacemaker commands that agents call. `ringwright` implements them when called by these names.
-pub const COMMANDS: [&str; 8] = [
+pub const COMMANDS: [&str; 10] = [
     "attrd_updater",
     "cibadmin",
     "crm_attribute",
@@ -122,7 +122,9 @@ pub const COMMANDS: [&str; 8] = [
     "crm_mon",
     "crm_node",
     "crm_resource",
+    "crm_simulate",
     "pacemakerd",
+    "stonith_admin",
 ];
 
 /// The environment variable that gives agents' commands the control socket.

@@ -177,6 +177,9 @@ pub struct Failure {
     pub call: u32,
     /// The agent's message.
     pub reason: String,
+    /// The last lines that the agent logged, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub log: Vec<String>,
     /// Time of the failure in seconds since 1970.
     pub at: u64,
     /// Duration in milliseconds.
@@ -236,6 +239,13 @@ pub enum Change {
         /// How long the value must stay before the cluster reacts, in milliseconds; without it, as last time.
         #[serde(default)]
         delay_ms: Option<u64>,
+    },
+    /// Treats a running resource as if its monitor had failed.
+    Fail {
+        /// The resource.
+        resource: String,
+        /// The name of the node on which it runs.
+        node: String,
     },
     /// Records the operator's confirmation that a lost node is off.
     ConfirmFenced {

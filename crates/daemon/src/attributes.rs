@@ -46,16 +46,29 @@ impl Attributes {
             is_private,
             delay,
         } = setting;
-        let name_of_node = node.clone();
+        let (name_of_node, public, private) =
+            (node.clone(), name.clone(), format!("{PRIVATE}{name}"));
+        let pending =
+            [&private, &public].map(|name| self.pending.borrow().keys().any(|(_, it)| it == name));
         let known = handle.query(move |it| {
-            let manager = it.manager()?;
-            let id = manager.shared().node_of(&name_of_node)?;
-            Some(manager.shared().nodes[&id].attributes.clone())
+            let shared = it.manager()?.shared();
+            let exists = |name| {
+                shared
+                    .nodes
+                    .values()
+                    .any(|node| node.attributes.contains_key(name))
+            };
+            let id = shared.node_of(&name_of_node)?;
+            Some((
+                shared.nodes[&id].attributes.clone(),
+                [&private, &public].map(exists),
+            ))
         });
-        let Some(known) = known.await? else {
+        let Some((known, exists)) = known.await? else {
             return Err(Refused::Change(ChangeError::UnknownNode(node)));
         };
-        if is_private {
+        // The first change of an attribute, on any node, decides whether it is private. Agents rely on that.
+        if exists[0] || pending[0] || is_private && !exists[1] && !pending[1] {
             name.insert(0, PRIVATE);
         }
         let delay = self.delay(&name, delay);

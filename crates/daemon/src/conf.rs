@@ -27,6 +27,13 @@ pub(super) struct LocalNode {
     pub(super) config: Config,
 }
 
+/// Logs the keys that corosync would act on, and this daemon doesn't.
+pub(super) fn warn_of_ignored(config: &Config) {
+    for line in config.ignored_keys() {
+        warn!("{line}");
+    }
+}
+
 /// Reads a file and prints its diagnostics; fails if there are errors.
 pub(super) fn read(path: &Path) -> Result<Config, Failure> {
     let name = path.display().to_string();

@@ -85,6 +85,10 @@ impl File {
         }
     }
 
+    pub(crate) fn is_knet(&self) -> bool {
+        self.config.borrow().totem.transport == ringwright_config::Transport::Knet
+    }
+
     /// Returns the keys of the configuration map that come from the file.
     pub(crate) fn keys(&self) -> Cmap {
         self.keys.borrow().clone()
@@ -311,7 +315,10 @@ async fn check_floating(handle: &Node, new: &ringwright_node::Config) -> Result<
 /// Returns the file's warnings, such as unknown keys. A start prints the same.
 fn warnings(new: &Parsed) -> Option<String> {
     let warnings = new.diagnostics.iter().filter(|found| !found.is_error());
-    let lines: Vec<_> = warnings.map(Diagnostic::to_string).collect();
+    let lines: Vec<_> = warnings
+        .map(Diagnostic::to_string)
+        .chain(new.config.ignored_keys())
+        .collect();
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 

@@ -25,6 +25,7 @@ mod server;
 mod syslog;
 mod systemd;
 mod unplugged;
+mod watchdog;
 
 use std::io::Read;
 use std::process::ExitCode;
@@ -36,7 +37,7 @@ use ringwright::{Driver, Ended, FileStore, StartError};
 use ringwright_config::Config;
 use ringwright_control::daemon::{CommandLine, Options};
 use ringwright_linux::address::Expiry;
-use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges};
+use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges, Watchdog};
 use ringwright_node::{ConfigError, manager};
 use ringwright_term::{Failure, Outcome};
 use tokio::net::UnixListener;
@@ -101,6 +102,7 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
     let _ignored = signal(SignalKind::user_defined2()).map_err(fatal)?;
     let config = conf::read(&options.config)?;
     let (levels, rate_limit) = log::start(&config.logging)?;
+    conf::warn_of_ignored(&config);
     tokio::task::spawn_local(rate_limit.report());
     tokio::task::spawn_local(systemd::start());
     scheduling::apply(config.scheduling);
@@ -211,6 +213,7 @@ async fn run_node(
     let followed = interfaces.clone();
     let watch = move |ip| ringwright_linux::watch(ip, followed.clone());
     let address = settings.transport.follow(watch);
+    let watchdog = watchdog::open(&found.config, &options.control);
     let file = File::new(
         &options.config,
         found.config,
@@ -224,21 +227,38 @@ async fn run_node(
     let hosts = nodes.filter_map(|node| Some((node.id, *node.links.first()?)));
     let hosts = hosts.collect();
     let expiry = expiry();
-    let (node, transport) = (with_resources(settings.node, expiry), settings.transport);
+    let (node, transport) = (
+        with_resources(settings.node, expiry, watchdog.as_deref()),
+        settings.transport,
+    );
     let executor = LinuxExecutor::new(
         commands::paths(&options.control),
         Addresses::BuiltIn(expiry),
     )
-    .with_hosts(hosts);
+    .with_hosts(hosts)
+    .with_watchdog(watchdog.clone());
     let journal = journal(options);
     let handle = Driver::start_recorded(node, seed(), transport, store, address, executor, journal)
+        .inspect_err(|_| watchdog.iter().for_each(|it| it.disarm()))
         .map_err(|error| refused(&error))?;
+    let feeder = watchdog
+        .clone()
+        .map(|it| tokio::task::spawn_local(watchdog::feed(it, handle.clone())));
     let node = handle.clone();
     let unplugged = tokio::task::spawn_local(async move {
         unplugged::publish(&node, &name, interfaces).await;
     });
     let exit = run_until_end(listener, Rc::new(Daemon::new(handle, file)), signals).await;
     unplugged.abort();
+    if let Some((watchdog, feeder)) = watchdog.zip(feeder) {
+        feeder.abort();
+        if matches!(
+            exit,
+            NodeExit::Removed(_) | NodeExit::Ended(Ended::Left | Ended::ConfigTooOld { .. })
+        ) {
+            watchdog.disarm();
+        }
+    }
     Ok(exit)
 }
 
@@ -259,7 +279,11 @@ fn expiry() -> Expiry {
 }
 
 /// Adds the settings of the resource manager.
-fn with_resources(node: ringwright_node::Config, expiry: Expiry) -> ringwright_node::Config {
+fn with_resources(
+    node: ringwright_node::Config,
+    expiry: Expiry,
+    watchdog: Option<&Watchdog>,
+) -> ringwright_node::Config {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
     let settings = manager::Settings::default()
         .with_unix_at_zero(since_1970.map_or(0, |time| time.as_secs()))
@@ -269,7 +293,9 @@ fn with_resources(node: ringwright_node::Config, expiry: Expiry) -> ringwright_n
         } else {
             [0; 2]
         })
-        .with_jobs(jobs());
+        .with_jobs(jobs())
+        .with_watchdog(watchdog.filter(|it| it.can_fence()).map(Watchdog::timeout))
+        .with_watchdog_lease(watchdog.and_then(Watchdog::lease));
     node.with_resources(Some(settings))
 }
 

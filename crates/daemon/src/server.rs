@@ -416,7 +416,7 @@ impl Daemon {
             let holds = move |node: &ringwright_node::Node| {
                 node.manager().is_none_or(|manager| {
                     let idle = manager.is_settled() && manager.is_idle();
-                    idle && manager.members().len() == wanted
+                    idle && (wanted == 0 || manager.members().len() == wanted)
                 })
             };
             if let Err(refused) = self.handle.until(holds).await {

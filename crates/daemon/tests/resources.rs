@@ -275,7 +275,7 @@ fn refused_commands_change_nothing() {
         ("property set stonith-enabled=fasle", "it takes true, false"),
         (
             "property set --force no-quorum-policy=suicide",
-            "never fences itself",
+            "a partition without quorum stops its resources",
         ),
         ("property set batch-limit=", "`batch-limit` is not set"),
         (

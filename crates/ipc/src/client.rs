@@ -19,9 +19,15 @@ use crate::{Message, ring};
 /// Maximum number of requests read together.
 const BATCH: usize = 64;
 
-/// Maximum number and total size of events that wait for a client.
-const EVENTS_MAX: usize = 1 << 16;
-const BYTES_MAX: usize = 32 << 20;
+/// Maximum memory for the events that wait for a client, in bytes. corosync has no limit. Proxmox VE's file system reads nothing while
+/// it sends its database of up to 128 MiB, and up to as much again in indexes.
+const BYTES_MAX: usize = 512 << 20;
+
+/// Memory that a queued event takes besides its length.
+const OVERHEAD: usize = 256;
+
+/// A client with this much queued is far behind, in bytes.
+const BEHIND: usize = 4 << 20;
 
 /// Files and sockets of a transport, created before the client is accepted.
 pub(crate) enum Connection {
@@ -202,7 +208,7 @@ pub struct Events {
     transport: Outgoing,
     /// Events that didn't fit yet.
     waiting: VecDeque<Message>,
-    /// Their total length.
+    /// The memory that they take.
     bytes: usize,
 }
 
@@ -217,17 +223,17 @@ impl Blocked {
     }
 }
 
-/// The client is too slow: more than 65536 events or 32 MiB are queued.
+/// The client is too slow: its events take more than 512 MiB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
 impl Events {
     /// Queues an event; [`Events::flush`] sends it.
     pub fn push(&mut self, event: Message) -> Result<(), Full> {
-        if self.waiting.len() >= EVENTS_MAX || self.bytes + event.len() > BYTES_MAX {
+        if self.bytes + event.len() + OVERHEAD > BYTES_MAX {
             return Err(Full);
         }
-        self.bytes += event.len();
+        self.bytes += event.len() + OVERHEAD;
         self.waiting.push_back(event);
         Ok(())
     }
@@ -238,10 +244,10 @@ impl Events {
         self.waiting.len()
     }
 
-    /// Returns true if the client is far behind: more than an eighth of the queue is in use.
+    /// Returns true if the client is far behind: more than 4 MiB are queued.
     #[must_use]
     pub fn is_behind(&self) -> bool {
-        self.waiting.len() > EVENTS_MAX / 8 || self.bytes > BYTES_MAX / 8
+        self.bytes > BEHIND
     }
 
     /// Returns the socket if the client couldn't be woken for all its events yet.
@@ -287,7 +293,10 @@ impl Events {
             }
         };
         for event in self.waiting.drain(..sent) {
-            self.bytes -= event.len();
+            self.bytes -= event.len() + OVERHEAD;
+        }
+        if self.waiting.is_empty() {
+            self.waiting.shrink_to(BEHIND / OVERHEAD);
         }
         Ok(self.waiting.is_empty() && !self.is_unsignalled())
     }

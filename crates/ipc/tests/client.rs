@@ -194,10 +194,9 @@ async fn messages_of_all_lengths_arrive_in_both_directions() {
 #[tokio::test]
 async fn events_for_a_slow_client_are_queued_up_to_a_limit() {
     let (mut client, _requests, mut events) = connect().await;
-    let mut count = 0;
-    while events.push(event(count, 3000)).is_ok() {
-        count += 1;
-        assert!(count < 100_000);
+    let count = 3000;
+    for number in 0..count {
+        events.push(event(number, 3000)).unwrap();
     }
     assert!(!events.flush().unwrap());
     for number in 0..count {
@@ -210,6 +209,10 @@ async fn events_for_a_slow_client_are_queued_up_to_a_limit() {
         assert!(read[184..] == payload(number, 3000), "event {number}");
     }
     assert!(events.flush().unwrap());
+    // Copies share their payload.
+    let large = event(0, 1_000_000);
+    let queued = (0..1000).take_while(|_| events.push(large.clone()).is_ok());
+    assert!((500..540).contains(&queued.count()));
 }
 
 #[tokio::test]

@@ -2,21 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ringwright::Executor;
 use ringwright_cib::agent::{MetaData, MetaDataError};
 use ringwright_node::manager::Ticket;
 use ringwright_node::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,
-    Outcome, Renewal,
+    Outcome, Renewal, WatchdogLease,
 };
 use ringwright_node::{NodeEntry, NodeId};
 use tokio::time::Instant;
 use tracing::{debug, warn};
 
+use crate::Watchdog;
 use crate::address::{self, AddressExecutor, Expiry, Words};
-use crate::agent::{self, FenceAgents, Paths};
+use crate::agent::{self, FenceAgents, Paths, Reloads};
 use crate::worker::LEASES;
 
 /// The implementation of floating addresses.
@@ -42,6 +43,8 @@ pub struct LinuxExecutor {
     cluster: Mutex<Cluster>,
     leases: AddressExecutor,
     fencers: FenceAgents,
+    reloads: Reloads,
+    watchdog: Option<Arc<Watchdog>>,
 }
 
 /// The currently known hosts of the cluster.
@@ -86,6 +89,8 @@ impl LinuxExecutor {
             cluster: Mutex::default(),
             leases,
             fencers: FenceAgents::default(),
+            reloads: Reloads::default(),
+            watchdog: None,
         }
     }
 
@@ -93,6 +98,13 @@ impl LinuxExecutor {
     #[must_use]
     pub fn with_hosts(self, hosts: BTreeMap<NodeId, IpAddr>) -> Self {
         self.cluster().hosts = hosts;
+        self
+    }
+
+    /// Passes the node's leases on to the host's watchdog. The caller feeds it.
+    #[must_use]
+    pub fn with_watchdog(mut self, watchdog: Option<Arc<Watchdog>>) -> Self {
+        self.watchdog = watchdog;
         self
     }
 
@@ -167,7 +179,7 @@ impl Executor for LinuxExecutor {
             let code = ExitCode::NotConfigured;
             return Outcome::failed(Execution::NotSupported, code, &reason);
         }
-        agent::execute(&self.paths, &self.fencers, action).await
+        agent::execute(&self.paths, &self.fencers, &self.reloads, action).await
     }
 
     async fn renew(&self, resource: &str, until: Instant) -> Renewal {
@@ -194,6 +206,12 @@ impl Executor for LinuxExecutor {
         let allow = move || address::allow_revocation(ticket.map(Words::new));
         if let Err(error) = LEASES.run(allow).await {
             warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
+        }
+    }
+
+    fn set_watchdog(&self, lease: Option<WatchdogLease<Instant>>) {
+        if let Some(watchdog) = &self.watchdog {
+            watchdog.set_lease(lease);
         }
     }
 

@@ -6,7 +6,8 @@
 //!   whether its address is usable.
 //! - [`address`]: floating addresses on leases that the kernel enforces, probed for and announced on the network.
 //! - [`agent`]: resource agents (OCF, systemd, init scripts) and fence agents.
-//! - [`LinuxExecutor`]: both, behind the driver's `Executor`. [`Privileges`]: whether this process may manage addresses.
+//! - [`Watchdog`]: resets a host that hangs, or keeps its services without quorum.
+//! - [`LinuxExecutor`]: all three, behind the driver's `Executor`. [`Privileges`]: whether this process may manage addresses.
 #![cfg(target_os = "linux")]
 
 pub mod address;
@@ -19,6 +20,7 @@ mod interfaces;
 mod netlink;
 mod nftables;
 mod privileges;
+mod watchdog;
 mod worker;
 
 pub use executor::{Addresses, DescribeError, LinuxExecutor};
@@ -26,6 +28,7 @@ pub use follow::{follow, watch};
 pub use hostname::hostname;
 pub use interfaces::{Address, AddressState, Carrier, Interfaces, Link};
 pub use privileges::Privileges;
+pub use watchdog::Watchdog;
 pub use worker::lease_threads;
 
 /// Runs the examples of the README as tests.

@@ -220,7 +220,6 @@ impl Agents {
             scratch: root.join("scratch"),
             fence: root.join("fence"),
             init: root.join("init"),
-            systemctl: root.join("systemctl"),
             systemd: root.join("systemd"),
             ..Paths::default()
         };
@@ -344,32 +343,68 @@ async fn init_scripts_are_supported() {
 }
 
 #[tokio::test]
-async fn systemd_units_are_supported() {
-    let agents = Agents::new();
-    let absent = agents.ask("systemd:web", Operation::Start).await;
+async fn units_need_a_running_systemd() {
+    let absent = Agents::new().ask("systemd:web", Operation::Start).await;
     assert_eq!(
         absent.to_string(),
         "Not installed (not installed): systemd is not running on this host"
     );
-    fs::create_dir(agents.directory.path().join("systemd")).unwrap();
-    let answers = "#!/bin/sh\ntest \"$3\" = web.service || exit 5\n\
-                   case $1 in is-active) echo failed; exit 3;; esac\n";
-    agents.write("systemctl", answers, 0o755);
-    assert_eq!(
-        agents.ask("systemd:web", Operation::Start).await.code,
-        ExitCode::Ok
-    );
-    let looked = agents.ask("systemd:web", Operation::Monitor).await;
-    assert_eq!(looked.to_string(), "not running: web is failed");
-    let unknown = agents.ask("systemd:other", Operation::Start).await;
-    assert_eq!(
-        unknown.to_string(),
-        "not installed: this host has no unit other"
+}
+
+#[tokio::test]
+async fn the_last_lines_of_an_agents_log_are_kept() {
+    let agents = Agents::new();
+    agents.ocf(
+        "yes filler | head -n 20000 >&2; echo 'Dec 27 10:00:00 DEBUG: hidden' >&2; echo 'Dec 27 10:00:00 ERROR: bad \u{1b}[1mconf' >&2; \
+         echo ocf-exit-reason:why >&2; printf unfinished >&2; exit 5",
     );
     assert_eq!(
-        agents.ask("systemd:other", Operation::Stop).await.code,
-        ExitCode::Ok
+        agents.start().await.log,
+        [
+            "filler",
+            "filler",
+            "filler",
+            "ERROR: bad conf",
+            "unfinished"
+        ]
     );
+    agents.ocf("echo only on standard output; exit 1");
+    assert_eq!(agents.start().await.log, ["only on standard output"]);
+}
+
+#[tokio::test]
+async fn agents_reload_as_their_api_version_says() {
+    for (version, action, restart) in [
+        ("1.1", "reload-agent", Some("port plain")),
+        ("1.0", "reload", Some("port")),
+        ("1.1", "reload", None),
+    ] {
+        let agents = Agents::new();
+        agents.ocf(&format!(
+            "[ $1 = meta-data ] || exec echo $1; echo '<resource-agent name=\"a\"><version>{version}</version><parameters>\
+             <parameter name=\"port\" unique=\"1\"/><parameter name=\"level\" reloadable=\"1\"/><parameter name=\"plain\"/></parameters>\
+             <actions><action name=\"{action}\"/></actions></resource-agent>'"
+        ));
+        assert_eq!(
+            agents
+                .start()
+                .await
+                .restart_parameters
+                .map(|it| it.join(" "))
+                .as_deref(),
+            restart
+        );
+        if restart.is_some() {
+            assert_eq!(
+                agents
+                    .ask("ocf:test:agent", Operation::ReloadAgent)
+                    .await
+                    .output
+                    .trim(),
+                action
+            );
+        }
+    }
 }
 
 fn fencing(agent: &str, operation: FenceOperation, parameters: &str) -> Fencing {

@@ -12,3 +12,4 @@ mod leases;
 mod netns;
 mod revocation;
 mod support;
+mod systemd;

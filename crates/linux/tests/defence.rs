@@ -10,7 +10,7 @@ use ringwright_node::NodeId;
 use ringwright_node::resource::{Action, Lease, Operation, Renewal};
 use tokio::time::{Instant, interval};
 
-use crate::support::{Host, TIME_LIMIT, action, entry, inside, ip};
+use crate::support::{Host, Lan, TIME_LIMIT, action, entry, inside, ip};
 
 const FLOATING: [(&str, u8); 2] = [("10.0.0.56", 24), ("fd00::56", 64)];
 const OWNER: &str = "02:00:00:00:00:01";
@@ -177,4 +177,35 @@ async fn removed_addresses_are_put_back() {
     ));
     client.ip("link set eth0 up");
     check().await;
+}
+
+/// A network that answers every ARP request owns no address, but hides no real owner either.
+#[tokio::test]
+#[ignore = "needs root, for network namespaces"]
+async fn a_mac_that_answers_for_every_address_is_no_owner() {
+    if !inside("defence::a_mac_that_answers_for_every_address_is_no_owner") {
+        return;
+    }
+    let (lan, cloud, owner) = (Lan::new(), Host::new(), Host::new());
+    lan.plug(None, "eth0", "10.0.0.1/24");
+    lan.plug(Some(&cloud), "eth0", "10.9.0.1/24");
+    lan.plug(Some(&owner), "eth0", "10.0.0.57/24");
+    owner.ip(&format!("link set eth0 address {OWNER}"));
+    cloud.ip("link set lo up");
+    cloud.ip("route add local 10.0.0.0/24 dev lo");
+    let executor = LinuxExecutor::default();
+    let ask = async |operation, ip| {
+        let action = action(
+            "ocf:heartbeat:IPaddr2",
+            operation,
+            &format!("ip={ip} arp_count=1"),
+        );
+        executor.execute(&action, None).await.to_string()
+    };
+    assert_eq!(ask(Operation::Start, "10.0.0.56").await, "ok");
+    assert_eq!(ask(Operation::Monitor, "10.0.0.56").await, "ok");
+    let refused = format!(
+        "error: 10.0.0.57 is in use on eth0's network by {OWNER}; probe_count=0 skips this check"
+    );
+    assert_eq!(ask(Operation::Start, "10.0.0.57").await, refused);
 }

@@ -16,13 +16,15 @@ const UNIMPLEMENTED: i32 = 3;
 const CONFIGURED: i32 = 6;
 const STOPPED: i32 = 7;
 
-/// Answers one request with `status`. Clients may end early.
+/// Answers one request with `status`, or with 200 if it has the token `secret`. Clients may end early.
 fn answer(mut stream: &TcpStream, status: u16) {
-    let mut lines = BufReader::new(stream).lines();
-    while lines
-        .next()
-        .is_some_and(|line| line.is_ok_and(|line| !line.is_empty()))
-    {}
+    let lines = BufReader::new(stream).lines().map_while(Result::ok);
+    let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+    let status = if head.contains(&"Authorization: Bearer secret".into()) {
+        200
+    } else {
+        status
+    };
     let _ = write!(
         stream,
         "HTTP/1.1 {status} -\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
@@ -68,12 +70,12 @@ fn the_agent_runs_as_long_as_the_service_answers() {
     let act = |action| run(directory.path(), action, &[("url", &url)]);
     assert_eq!(act("monitor"), STOPPED);
     assert_eq!(act("start"), DONE);
-    // An API server without anonymous access answers 401, and a failed one 500.
+    // An API server without anonymous access answers 401 in any state, and a failed one 500.
     for (code, expected) in [
         (200, DONE),
         (204, DONE),
         (302, DONE),
-        (401, DONE),
+        (401, GENERIC),
         (404, GENERIC),
         (500, GENERIC),
     ] {
@@ -150,4 +152,20 @@ fn parameters_are_checked() {
     let closed = format!("http://{}/", listener.local_addr().unwrap());
     drop(listener);
     assert_eq!(run(directory.path(), "start", &[("url", &closed)]), GENERIC);
+}
+
+#[test]
+fn a_server_without_anonymous_access_needs_a_token_or_the_operators_word() {
+    let (directory, (url, status)) = (tempfile::tempdir().unwrap(), server());
+    status.store(401, Ordering::SeqCst);
+    let token = directory.path().join("token");
+    let start = |more| run(directory.path(), "start", &[("url", &url), more]);
+    assert_eq!(
+        start(("token_file", token.to_str().unwrap())),
+        GENERIC,
+        "the file is missing"
+    );
+    fs::write(&token, "secret\n").unwrap();
+    assert_eq!(start(("token_file", token.to_str().unwrap())), DONE);
+    assert_eq!(start(("codes", "401")), DONE);
 }

@@ -9,7 +9,9 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::config::stored_cib::{CibVersion, ConfigMark, StoredCib};
-use crate::resource::{Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, Ticket};
+use crate::resource::{
+    Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, Ticket, WatchdogLease,
+};
 use crate::shared::change::{Change, ChangeError};
 use crate::{Instant, NodeId};
 
@@ -21,6 +23,8 @@ pub struct Settings {
     pub(crate) exact_leases: bool,
     pub(crate) secret: [u64; 2],
     pub(crate) jobs: u32,
+    pub(crate) watchdog: Option<Duration>,
+    pub(crate) watchdog_lease: Option<(Duration, BTreeSet<String>)>,
 }
 
 impl Settings {
@@ -58,6 +62,21 @@ impl Settings {
     #[must_use]
     pub fn with_jobs(mut self, jobs: u32) -> Self {
         self.jobs = jobs;
+        self
+    }
+
+    /// Declares that the host is reset this long after its watchdog was last fed, whatever happens to this process, and that the executor
+    /// obeys [`Output::Watchdog`]. Default: none, so that only devices fence this node.
+    #[must_use]
+    pub fn with_watchdog(mut self, timeout: Option<Duration>) -> Self {
+        self.watchdog = timeout;
+        self
+    }
+
+    /// Sets the watchdog's lease that an earlier process has left since the host was started. Default: none.
+    #[must_use]
+    pub fn with_watchdog_lease<T>(mut self, lease: Option<WatchdogLease<T>>) -> Self {
+        self.watchdog_lease = lease.map(|lease| (lease.promise, lease.services));
         self
     }
 }
@@ -140,6 +159,8 @@ pub enum Output {
     },
     /// From now on this host obeys an [`Output::Revoke`] with this ticket only, or none.
     Ticket(Option<Ticket>),
+    /// From now on the watchdog is only fed during this lease. Without one, it is fed for as long as the node runs.
+    Watchdog(Option<WatchdogLease>),
     /// Send a request to a fence agent, and answer.
     Fence {
         /// The attempt.
@@ -260,6 +281,8 @@ pub enum Event {
         /// The reason, if fencing failed.
         failure: Option<String>,
     },
+    /// The members fence this node, and no device can: its watchdog is no longer fed.
+    Resets,
     /// An attempt to fence a node failed. The fencing goes on, with this device or the next.
     FenceFailed {
         /// The node.
@@ -428,6 +451,9 @@ impl Event {
             Self::FenceFailed { node, why } => {
                 write!(f, "an attempt to fence node {} failed: {why}", name(*node))
             }
+            Self::Resets => f.write_str(
+                "this node is being fenced: its watchdog is no longer fed, and will reset the host",
+            ),
             Self::NotPlaced(why) => write!(f, "cannot be planned: {why}"),
             Self::Features { range: (low, high) } => write!(
                 f,

@@ -72,6 +72,7 @@ pub use shared::status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfence
 pub use sync::message::FEATURE;
 
 use fencing::state::Fencings;
+use fencing::watchdog::Watchdog;
 use lease::Leases;
 use lease::length::LeaseLength;
 use lease::tickets::Tickets;
@@ -133,6 +134,7 @@ pub struct Manager {
     /// Resources whose lease has expired while this node kept its place among services. They aren't reported as stopped yet.
     suspended: BTreeSet<String>,
     fencing: Fencings,
+    watchdog: Watchdog,
     #[serde(skip)]
     outputs: VecDeque<Output>,
 }
@@ -163,6 +165,7 @@ impl Manager {
     ) -> Self {
         let nodes: Nodelist = nodes.into();
         let name = nodes.name(me);
+        let watchdog = Watchdog::new(&settings);
         let base = settings.base.unwrap_or_default();
         let stored = base.mark();
         let lengths = Lengths::new(timing, settings.exact_leases, nodes.names.len());
@@ -206,6 +209,7 @@ impl Manager {
             tickets: Tickets::new(settings.secret),
             suspended: BTreeSet::new(),
             fencing: Fencings::new(fencing::late(timing)),
+            watchdog,
             listed: Listed { names, hosts },
             outputs: VecDeque::new(),
         }

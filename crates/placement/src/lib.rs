@@ -42,6 +42,8 @@ pub use release::Release;
 pub use ringwright_cib::{self as cib, Cib};
 pub use rule::next_date;
 pub use state::Role;
+#[doc(hidden)]
+pub use state::digest;
 
 /// The examples of the README are tests.
 #[cfg(doctest)]

@@ -69,6 +69,14 @@ impl Kernel {
 
     /// Carries out an agent's action.
     pub(crate) fn act(&mut self, now: Instant, action: &Action) -> Outcome {
+        let mut outcome = self.carry_out(now, action);
+        if action.agent.kind == "Reloading" && outcome.runs() {
+            outcome.restart_parameters = Some(vec!["port".into()]);
+        }
+        outcome
+    }
+
+    fn carry_out(&mut self, now: Instant, action: &Action) -> Outcome {
         let resource = &action.resource;
         if action.agent.is_device() {
             // The device responds, but isn't held by any machine.

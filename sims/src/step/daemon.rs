@@ -113,9 +113,10 @@ impl Step {
         if self.host(id).is_off() {
             return;
         }
+        let is_orderly = matches!(how, RecordKind::Left);
         self.record_event(id, how);
         self.host(id).end();
-        self.resources.executor(id).end();
+        self.resources.executor(id).end(is_orderly);
         self.network.set_sockets(id, None);
         self.network.resume(id);
         if std::mem::take(&mut self.host(id).restarts) {

@@ -32,6 +32,10 @@ pub struct Environment {
     pub inert_devices: bool,
     /// The time after which a machine that was fenced by a reboot starts its node again. If `None`, it stays off.
     pub reboot: Option<Duration>,
+    /// The timeout of the watchdog that each daemon arms at its start, if machines have one.
+    pub watchdog: Option<Duration>,
+    /// The machines that their watchdogs have reset, in order.
+    pub resets: Vec<u32>,
     /// Requests that fence devices received, as in `failing_requests`.
     pub fenced: Vec<String>,
     /// Requests to fence a connected node although none of its agents had failed to stop a resource.
@@ -57,6 +61,8 @@ impl Default for Environment {
             late_reports: BTreeMap::new(),
             inert_devices: false,
             reboot: None,
+            watchdog: None,
+            resets: Vec::new(),
             fenced: Vec::new(),
             unjustified_fencings: Vec::new(),
             address_conflicts: Vec::new(),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ringwright_node::manager::{ChangeError, CibVersion, StoredCib, Ticket};
 use ringwright_node::resource::{Action, ExitCode, Operation};
 
+use super::watchdog::Watchdog;
 use crate::host::Kernel;
 
 /// The agents, the disk and the kernel of a machine.
@@ -19,6 +20,7 @@ pub struct Executor {
     /// Actions begun so far: `start ClusterIP`, or `inherit ClusterIP` if it succeeds another holder.
     pub actions: Vec<String>,
     pub(super) kernel: Kernel,
+    pub(super) watchdog: Watchdog,
     /// Answers to requested changes.
     pub(super) answers: BTreeMap<u64, Result<CibVersion, ChangeError>>,
 }
@@ -43,8 +45,11 @@ impl Executor {
         self.kernel.ticket
     }
 
-    /// Records that the node's process ended.
-    pub(super) fn end(&mut self) {
+    /// Records that the node's process ended. An orderly end disarms the watchdog, unless other nodes rely on it.
+    pub(super) fn end(&mut self, is_orderly: bool) {
+        if is_orderly && self.watchdog.lease.is_none() {
+            self.watchdog.fed = None;
+        }
         self.kernel.forget_process();
     }
 

@@ -57,7 +57,9 @@ impl Step {
         self.input(by, Input::Resource(Answer::Done { attempt, outcome }));
     }
 
-    fn switch_off(&mut self, id: NodeId, reboots: bool) {
+    pub(super) fn switch_off(&mut self, id: NodeId, reboots: bool) {
+        self.host(id).restarts = false;
+        self.resources.executor(id).watchdog.on_reset();
         self.end(id, RecordKind::Crashed);
         self.on_kernel(id, |kernel, _| *kernel = Kernel::default());
         let reboot = self.resources.environment.reboot.filter(|_| reboots);

@@ -12,6 +12,7 @@ mod idle;
 mod links;
 mod managers;
 mod resources;
+mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -63,6 +63,8 @@ pub(super) enum Work {
     Announce(String, u32),
     /// A fenced machine starts its node again.
     Boot,
+    /// The watchdog is fed, or resets its machine, whatever the state of the process.
+    Watchdog,
 }
 
 impl Resources {
@@ -101,11 +103,17 @@ impl Step {
     pub(super) fn manager_settings(&mut self, id: NodeId) -> Option<Settings> {
         let has_manager = self.settings.managers.contains(&id)
             && self.hosts[&id].implementation() == Implementation::Ringwright;
+        let watchdog = self.resources.environment.watchdog;
+        if has_manager && watchdog.is_some() {
+            self.arm_watchdog(id);
+        }
         has_manager.then(|| {
             Settings::default()
                 .with_base(self.resources.executors[&id].base.clone())
                 .with_unix_at_zero(1_700_000_000)
                 .with_exact_leases(true)
+                .with_watchdog(watchdog)
+                .with_watchdog_lease(self.resources.executors[&id].watchdog.lease.clone())
                 .with_secret([self.rng.bits(), self.rng.bits()])
         })
     }
@@ -140,6 +148,10 @@ impl Step {
                 executor.kernel.ticket = ticket;
                 return;
             }
+            Output::Watchdog(lease) => {
+                executor.watchdog.lease = lease;
+                return;
+            }
             Output::Changed { id, result } => {
                 executor.answers.insert(id, result);
                 return;
@@ -172,7 +184,7 @@ impl Step {
         let Some((_, job)) = self.resources.jobs.pop_first() else {
             return;
         };
-        if self.hosts[&job.of.node].paused {
+        if self.hosts[&job.of.node].paused && !matches!(job.work, Work::Watchdog) {
             self.resources.deferred.push(job);
         } else {
             self.finish(job);
@@ -191,7 +203,7 @@ impl Step {
 
     fn finish(&mut self, Job { of, work }: Job) {
         let id = of.node;
-        if self.hosts[&id].life != of {
+        if self.hosts[&id].life != of && !matches!(work, Work::Watchdog) {
             return;
         }
         match work {
@@ -216,6 +228,7 @@ impl Step {
             Work::Fence(attempt, request) => self.fence(id, attempt, &request),
             Work::FenceReport(attempt, code) => self.report_fencing(id, attempt, code),
             Work::Announce(resource, left) => self.announce(id, &resource, left),
+            Work::Watchdog => self.tick_watchdog(id),
             Work::Boot => self.start(id, Store::Kept),
         }
     }

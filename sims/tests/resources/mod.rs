@@ -4,12 +4,14 @@ mod changes;
 mod fence_requests;
 mod fencing;
 mod leases;
+mod operations;
 mod owners;
 mod patience;
 mod random;
 mod running;
 mod totals;
 mod troubles;
+mod watchdog;
 
 use ringwright_node::NodeId;
 use ringwright_node::manager::Change;

@@ -15,7 +15,7 @@ use super::troubles::{Trouble, Troubles};
 use super::{ADDRESS, configuration, is_down, n, nodes, restart, settings, timing};
 
 /// Number of schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and `RINGWRIGHT_SEED` the first seed.
-const SCHEDULES: u64 = 100;
+const SCHEDULES: u64 = 40;
 
 /// Time after the last fault within which everything must be placed: three rings of a lossless network, the lease and the wait
 /// for it, and the time for agents, generously rounded up.

@@ -11,6 +11,8 @@ use crate::value::{Strictness, is_true, parse_duration};
 pub struct MetaData {
     /// The name.
     pub name: String,
+    /// The version of the OCF API that the agent follows: `1.0`, `1.1`; empty if it names none.
+    pub api_version: String,
     /// The description in one line.
     pub short: String,
     /// The full description.
@@ -30,6 +32,8 @@ pub struct Parameter {
     pub required: bool,
     /// The value must be unique among resources.
     pub unique: bool,
+    /// The action `reload-agent` applies a new value.
+    pub reloadable: bool,
     /// The older name of the parameter, which the agent still takes.
     pub replaces: Option<String>,
     /// `string`, `integer`, `boolean`, `select`, `time` …
@@ -40,6 +44,8 @@ pub struct Parameter {
     pub default: Option<String>,
     /// The description in one line.
     pub short: String,
+    /// The full description.
+    pub long: String,
 }
 
 /// An action of an agent. The suggestions are returned unchanged, and needn't be followed.
@@ -88,11 +94,41 @@ impl MetaData {
         let actions = list(root, "actions", "action");
         Ok(Self {
             name: name_of(root)?,
+            api_version: text(root, "version").unwrap_or_default(),
             short: text(root, "shortdesc").unwrap_or(attribute(root, "shortdesc")),
             long: text(root, "longdesc").unwrap_or_default(),
             parameters: parameters.map(parameter).collect::<Result<_, _>>()?,
             actions: actions.map(action).collect::<Result<_, _>>()?,
         })
+    }
+
+    /// The description that Pacemaker 2.1.5 gives of every systemd unit.
+    #[must_use]
+    pub fn of_unit() -> Self {
+        Self::of_service(&["start", "stop", "monitor"], 100, 60)
+    }
+
+    /// The description that Pacemaker 2.1.5 gives of every init script.
+    #[must_use]
+    pub fn of_init_script() -> Self {
+        Self::of_service(
+            &["start", "stop", "restart", "force-reload", "monitor"],
+            15,
+            15,
+        )
+    }
+
+    fn of_service(actions: &[&str], timeout: u64, interval: u64) -> Self {
+        let hint = |name: &&str| ActionHint {
+            name: (*name).to_owned(),
+            timeout: Some(Duration::from_secs(timeout)),
+            interval: (*name == "monitor").then_some(Duration::from_secs(interval)),
+            ..ActionHint::default()
+        };
+        Self {
+            actions: actions.iter().map(hint).collect(),
+            ..Self::default()
+        }
     }
 
     /// Returns the suggestions for an action; if there are several, the first.
@@ -150,6 +186,7 @@ fn parameter(node: Node<'_, '_>) -> Result<Parameter, MetaDataError> {
         required: is_set(node, "required"),
         // API 1.1 replaces the flag with groups of parameters that are unique together.
         unique: is_set(node, "unique") || node.has_attribute("unique-group"),
+        reloadable: is_set(node, "reloadable"),
         replaces: node.attribute("obsoletes").map(str::to_owned),
         content: content.map_or_else(|| "string".to_owned(), |content| attribute(content, "type")),
         options: options.map(|option| attribute(option, "value")).collect(),
@@ -157,6 +194,7 @@ fn parameter(node: Node<'_, '_>) -> Result<Parameter, MetaDataError> {
             .and_then(|content| content.attribute("default"))
             .map(str::to_owned),
         short: text(node, "shortdesc").unwrap_or_default(),
+        long: text(node, "longdesc").unwrap_or_default(),
     })
 }
 

@@ -82,6 +82,22 @@ impl Agent {
         self.class == Class::Ocf && matches!(name, ("ringwright", "http") | ("pacemaker", "ping"))
     }
 
+    /// Returns true for well-known promotable agents that don't replicate without `notify=true`.
+    #[must_use]
+    pub fn needs_notifications(&self) -> bool {
+        let known = [
+            "drbd",
+            "mariadb",
+            "mysql",
+            "ovndb-servers",
+            "pgsql",
+            "pgsqlms",
+            "rabbitmq-server-ha",
+            "redis",
+        ];
+        self.class == Class::Ocf && known.contains(&self.kind.as_str())
+    }
+
     /// Returns true for a fence agent. Its resource is a fence device, which runs nowhere.
     #[must_use]
     pub fn is_device(&self) -> bool {

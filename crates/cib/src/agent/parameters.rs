@@ -66,8 +66,12 @@ impl MetaData {
         let given = parameters.iter().filter_map(|(name, value)| {
             let reason = match known(name) {
                 Some(parameter) => invalid_value(parameter, value)?,
-                // Operations may set this for any agent.
-                None if name == "OCF_CHECK_LEVEL" => return None,
+                // The shell library of all agents reads these.
+                None if ["OCF_CHECK_LEVEL", "trace_dir", "trace_file", "trace_ra"]
+                    .contains(&name.as_str()) =>
+                {
+                    return None;
+                }
                 None => InvalidReason::Unknown {
                     similar: self.similar(name),
                 },
@@ -104,13 +108,18 @@ impl MetaData {
 }
 
 /// Returns an error if a value is invalid. If the agent's own default is invalid too, as `5s` of an `integer`, the type is
-/// wrong and every value is accepted.
+/// wrong and every value is accepted. So is a word that the description names, as `safe` of a `boolean`.
 fn invalid_value(parameter: &Parameter, value: &str) -> Option<InvalidReason> {
     let default = parameter.default.as_deref().unwrap_or_default();
     let expected = expected(parameter, value)?;
-    (self::expected(parameter, default).is_none()).then(|| InvalidReason::Value {
-        value: value.to_owned(),
-        expected,
+    let mut words = parameter
+        .long
+        .split(|c: char| !c.is_alphanumeric() && !"-_".contains(c));
+    (self::expected(parameter, default).is_none() && !words.any(|word| word == value)).then(|| {
+        InvalidReason::Value {
+            value: value.to_owned(),
+            expected,
+        }
     })
 }
 

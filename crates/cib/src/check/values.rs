@@ -10,13 +10,13 @@ use crate::value::{Strictness, parse_duration};
 use crate::{Cib, NvSet, Resource};
 
 /// A name-value pair, with the id of its owner.
-struct Pair<'a> {
-    of: &'a str,
-    name: &'a str,
-    value: &'a str,
+pub(super) struct Pair<'a> {
+    pub(super) of: &'a str,
+    pub(super) name: &'a str,
+    pub(super) value: &'a str,
 }
 
-fn pairs<'a>(of: &'a str, sets: &'a [NvSet]) -> impl Iterator<Item = Pair<'a>> {
+pub(super) fn pairs<'a>(of: &'a str, sets: &'a [NvSet]) -> impl Iterator<Item = Pair<'a>> {
     let pairs = sets.iter().flat_map(|set| &set.pairs);
     pairs.filter_map(move |pair| {
         let (name, value) = (pair.get("name")?, pair.get("value")?);
@@ -25,7 +25,7 @@ fn pairs<'a>(of: &'a str, sets: &'a [NvSet]) -> impl Iterator<Item = Pair<'a>> {
 }
 
 /// Returns the meta-attributes of all resources, and their defaults.
-fn meta(cib: &Cib) -> Vec<Pair<'_>> {
+pub(super) fn meta(cib: &Cib) -> Vec<Pair<'_>> {
     fn walk<'a>(resource: &'a Resource, found: &mut Vec<Pair<'a>>) {
         found.extend(pairs(resource.attrs().id(), resource.meta()));
         match resource {

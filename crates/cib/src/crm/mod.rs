@@ -1,6 +1,7 @@
 //! Reads and writes configurations in the syntax of `crm configure`.
 
 mod alert;
+mod change;
 mod element;
 mod names;
 mod normalize;

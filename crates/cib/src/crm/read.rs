@@ -1,5 +1,6 @@
 //! Reads a configuration.
 
+use super::change::{COMMANDS, change};
 use super::names::Names;
 use super::normalize::is_same;
 use super::words::{Statement, Words, statements};
@@ -30,6 +31,7 @@ const DEFERRED: [&[&str]; 3] = [
     &[
         "location",
         "colocation",
+        "collocation",
         "order",
         "rsc_ticket",
         "tag",
@@ -41,14 +43,26 @@ const DEFERRED: [&[&str]; 3] = [
 /// Adds all statements of a text to a configuration. Elements with the same id are replaced.
 pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     let mut statements = statements(text);
-    let when = |statement: &Statement| {
-        let kind = statement.text.split(' ').next().unwrap_or_default();
-        DEFERRED
-            .iter()
-            .position(|kinds| kinds.contains(&kind))
-            .map_or(0, |place| place + 1)
+    for statement in &mut statements {
+        // Guides show whole command lines.
+        let line = statement
+            .text
+            .strip_prefix("crm ")
+            .unwrap_or(&statement.text);
+        statement.text = line
+            .strip_prefix("configure")
+            .unwrap_or(line)
+            .trim_start()
+            .to_owned();
+    }
+    statements.retain(|statement| !statement.text.is_empty());
+    let is_in = |kinds: &[&str], statement: &Statement| {
+        kinds.contains(&statement.text.split(' ').next().unwrap_or_default())
     };
-    statements.sort_by_key(when);
+    // Commands keep their place.
+    for definitions in statements.split_mut(|it| is_in(&COMMANDS, it)) {
+        definitions.sort_by_key(|it| DEFERRED.iter().position(|kinds| is_in(kinds, it)));
+    }
     let mut reader = Reader {
         cib,
         names: Names::default(),
@@ -80,8 +94,9 @@ impl Reader<'_> {
             "group" => self.group(words)?,
             "clone" | "ms" | "master" => self.clone(words, kind != "clone")?,
             "bundle" => self.bundle(words)?,
-            "location" | "colocation" | "order" | "rsc_ticket" => {
-                let made = relation::read(&kind, words, &mut self.names)?;
+            command if COMMANDS.contains(&command) => change(self.cib, command, words)?,
+            "location" | "colocation" | "collocation" | "order" | "rsc_ticket" => {
+                let made = relation::read(&kind.replace("coll", "col"), words, &mut self.names)?;
                 self.constraint(made);
             }
             "property" | "rsc_defaults" | "op_defaults" => self.options(&kind, words)?,
@@ -151,7 +166,7 @@ impl Reader<'_> {
                     &[("class", "ocf"), ("provider", provider), ("type", kind)]
                 }
                 [class, kind] => &[("class", class), ("type", kind)],
-                [class, provider, kind] => {
+                [class, provider, kind] | [class, "", provider, kind] => {
                     &[("class", class), ("provider", provider), ("type", kind)]
                 }
                 _ => return Err(EditError::new(format!("`{agent}` is not an agent"))),

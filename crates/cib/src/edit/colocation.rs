@@ -7,7 +7,14 @@ use super::set::{self, SetOptions};
 use super::{EditResult, find, refuse};
 use crate::{Cib, Colocation, Constraint};
 
-const OPTIONS: [&str; 4] = ["id", "score", "influence", "node-attribute"];
+const OPTIONS: [&str; 6] = [
+    "id",
+    "score",
+    "influence",
+    "node-attribute",
+    "rsc-role",
+    "with-rsc-role",
+];
 
 /// Adds a colocation constraint: `[add] [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE] [NAME=VALUE…]`, or sets.
 pub fn colocation(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
@@ -33,6 +40,12 @@ pub fn colocation(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     }
     let mut words = words.strip_prefix(&["add"]).unwrap_or(words).to_vec();
     let mut options = take_options(&mut words, &OPTIONS)?;
+    for (_, value) in options
+        .iter_mut()
+        .filter(|(name, _)| name.ends_with("rsc-role"))
+    {
+        *value = role(value)?.to_owned();
+    }
     let Some(place) = words.iter().position(|word| *word == "with") else {
         return refuse("expected [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE]");
     };

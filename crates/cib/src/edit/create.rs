@@ -88,6 +88,11 @@ impl Create {
     /// Parses the words after the agent: `NAME=VALUE…`, `op NAME NAME=VALUE…`, `meta NAME=VALUE…`, `clone` or `promotable` with
     /// an id and meta attributes of the clone, `group NAME`.
     pub fn read(id: &str, agent_word: &str, words: &[String]) -> EditResult<Self> {
+        Self::read_as(id, agent_word, words, false)
+    }
+
+    /// Like [`Create::read`]. With `future`, as with that option of pcs 0.12, `meta` after `clone` or `promotable` is the clone's.
+    pub fn read_as(id: &str, agent_word: &str, words: &[String], future: bool) -> EditResult<Self> {
         let mut create = Self {
             id: id.to_owned(),
             agent: agent(agent_word)?,
@@ -106,6 +111,7 @@ impl Create {
             match word.as_str() {
                 "op" => part = Part::Operations,
                 "params" => part = Part::Params,
+                "meta" if future && matches!(part, Part::Clone) => {}
                 "meta" => part = Part::Meta,
                 "clone" | "promotable" | "master" => {
                     if create.clone.is_some() {
@@ -123,6 +129,16 @@ impl Create {
                     };
                     create.place(name)?;
                 }
+                side @ ("before" | "after") if create.group.is_some() => {
+                    let (Some(member), Some(place)) = (words.next(), &mut create.group) else {
+                        return refuse(format!("`{side}` needs a member"));
+                    };
+                    *if side == "before" {
+                        &mut place.before
+                    } else {
+                        &mut place.after
+                    } = Some(member.clone());
+                }
                 word => create.word(part, word)?,
             }
         }
@@ -138,7 +154,7 @@ impl Create {
         Ok(create)
     }
 
-    /// Refuses meta attributes without effect.
+    /// Refuses meta attributes with invalid values.
     fn check_meta(&self) -> EditResult {
         check_duplicates(&self.meta)?;
         meta::check(&self.meta)?;
@@ -146,14 +162,7 @@ impl Create {
             return Ok(());
         };
         check_duplicates(&clone.meta)?;
-        meta::check(&clone.meta)?;
-        let is_for_clone = |(name, _): &&Pair| meta::is_for_clone(name);
-        match self.meta.iter().find(is_for_clone) {
-            Some((name, value)) => refuse(format!(
-                "`{name}` has no effect on the resource itself: write `clone {name}={value}`"
-            )),
-            None => Ok(()),
-        }
+        meta::check(&clone.meta)
     }
 
     /// Parses `NAME NAME=VALUE…` of operations.

@@ -14,6 +14,7 @@ type Target<'a> = (&'static str, &'a str);
 pub fn location(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     match words {
         ["add", id, resource, node, value, options @ ..] => {
+            let value = value.strip_prefix("score=").unwrap_or(value);
             let options = take_options(&mut options.to_vec(), &["resource-discovery"])?;
             set::check(&options)?;
             let target = target(cib, resource, force)?;

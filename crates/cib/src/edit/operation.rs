@@ -82,6 +82,11 @@ pub(super) fn option(name: &str, word: &str) -> EditResult<Pair> {
         let near = near::suggest(&key, OPTIONS.iter().map(|(known, _)| *known));
         return refuse(format!("`op {name}` has no option `{key}`{near}"));
     };
+    let value = if key == "on-fail" {
+        value.to_ascii_lowercase()
+    } else {
+        value
+    };
     if !expected.is_empty() && !expected.contains(&value.as_str()) {
         let expected = expected.join(", ");
         return refuse(format!("`{word}`: expected one of {expected}"));

@@ -6,7 +6,15 @@ use super::set::{self, ACTIONS, SetOptions};
 use super::{EditResult, find, refuse};
 use crate::{Cib, Constraint, Order, near};
 
-const OPTIONS: [&str; 5] = ["id", "kind", "symmetrical", "require-all", "score"];
+const OPTIONS: [&str; 7] = [
+    "first-action",
+    "then-action",
+    "id",
+    "kind",
+    "symmetrical",
+    "require-all",
+    "score",
+];
 
 /// Adds an order constraint: `[ACTION] RESOURCE then [ACTION] RESOURCE [NAME=VALUE…]`, or sets.
 pub fn order(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
@@ -29,6 +37,15 @@ pub fn order(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     let mut words = words.strip_prefix(&["add"]).unwrap_or(words).to_vec();
     let options = take_options(&mut words, &OPTIONS)?;
     set::check(&options)?;
+    let is_unknown = |(name, value): &&(String, String)| {
+        name.ends_with("-action") && !ACTIONS.contains(&value.as_str())
+    };
+    if let Some((_, action)) = options.iter().find(is_unknown) {
+        return refuse(format!(
+            "no action named `{action}`{}",
+            near::suggest(action, ACTIONS)
+        ));
+    }
     let sides: Vec<_> = words.split(|word| *word == "then").collect();
     let [first, then] = sides[..] else {
         return refuse(

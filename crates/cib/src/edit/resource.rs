@@ -27,6 +27,27 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
     Ok(gone)
 }
 
+/// Gives a resource another id, also in constraints and tags. If it runs, the cluster stops it under the old one and starts it again.
+pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
+    Ids::new(cib).take(new)?;
+    match find::resource(cib, old)? {
+        find::ResourceMut::Primitive(it) => it.attrs.set("id", new),
+        find::ResourceMut::Group(it) => it.attrs.set("id", new),
+        find::ResourceMut::Clone(it) => it.attrs.set("id", new),
+        find::ResourceMut::Bundle(it) => it.attrs.set("id", new),
+    }
+    constraint::rename(cib, old, new);
+    for member in cib
+        .tags
+        .iter_mut()
+        .flat_map(|tag| &mut tag.members)
+        .filter(|member| ***member == *old)
+    {
+        *member = new.into();
+    }
+    Ok(())
+}
+
 /// Returns the resource without the member `id`, or `None` if nothing remains.
 pub(super) fn without(
     mut resource: Resource,

@@ -124,14 +124,28 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
     }
 }
 
-/// Splits an expression into its words and parentheses. As in pcs, a word of a location rule may contain blanks.
+/// Splits an expression into its words and parentheses. pcs 0.12 wants it as one word, with quotes around values that contain blanks. As
+/// in pcs 0.11, one of several words of a location rule may contain blanks.
 fn split<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
-    let at_blanks = |word: &&'a str| match of {
-        RuleTarget::Location => vec![*word],
-        _ => word.split_whitespace().collect(),
-    };
-    let words = words.iter().flat_map(at_blanks);
-    words.flat_map(at_parentheses).collect()
+    if of == RuleTarget::Location && words.len() > 1 {
+        return words.iter().copied().flat_map(at_parentheses).collect();
+    }
+    let mut all = Vec::new();
+    for mut rest in words.iter().copied() {
+        while let Some((before, quote)) = rest.find(['"', '\'']).map(|at| rest.split_at(at))
+            && let Some((quoted, after)) = quote[1..].split_once(&quote[..1])
+        {
+            all.extend(
+                before
+                    .split_whitespace()
+                    .flat_map(at_parentheses)
+                    .chain([quoted]),
+            );
+            rest = after;
+        }
+        all.extend(rest.split_whitespace().flat_map(at_parentheses));
+    }
+    all
 }
 
 fn at_parentheses(word: &str) -> Vec<&str> {

@@ -390,11 +390,6 @@ fn settings_without_effect_are_refused() {
         message.starts_with("`on-fail=explode`: expected one of ignore"),
         "{message}"
     );
-    let message = refused(make("a ocf:p:t clone meta interleave=true"));
-    assert!(
-        message.ends_with("write `clone interleave=true`"),
-        "{message}"
-    );
     let message = refused(make("a ocf:p:t op start interval=5s"));
     assert!(
         message.ends_with("only monitors recur, so `start` would be ignored"),

@@ -2,11 +2,13 @@
 //! the options that Debian's agents use, and refuse all others.
 
 mod attribute;
+mod fencing;
 mod monitor;
 mod node;
 mod operations;
 mod query;
 mod resource;
+mod simulate;
 
 use std::env;
 use std::ffi::OsStr;
@@ -57,6 +59,8 @@ pub(crate) fn run() -> Option<ExitCode> {
             println!("Pacemaker 2.1.5");
             Some(ExitCode::SUCCESS)
         }
+        "crm_simulate" => Some(answer(name, simulate::Options::run)),
+        "stonith_admin" => Some(answer(name, fencing::Options::run)),
         "cibadmin" => Some(answer(name, query::Options::run)),
         "crm_mon" => Some(answer(name, monitor::Options::run)),
         _ => None,

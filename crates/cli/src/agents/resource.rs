@@ -6,8 +6,10 @@ use clap::Parser;
 use ringwright_cib::edit::resource::{Relocation, ban, inside, set_utilization};
 use ringwright_cib::primitive::base_id;
 use ringwright_cib::{NvSet, Primitive, Resource};
+use ringwright_control::Request;
+use ringwright_control::resources::Change;
 
-use super::{CommandError, CommandResult, configuration, control, operations, status};
+use super::{CommandError, CommandResult, configuration, control, find, nodes, operations, status};
 
 /// Options of `crm_resource`.
 #[derive(Debug, Parser)]
@@ -36,8 +38,17 @@ pub(super) struct Options {
     /// Keep it off the node given by --node
     #[arg(short = 'B', long, requires = "node")]
     ban: bool,
+    /// Treat it as failed, here or on the node given by --node
+    #[arg(short = 'F', long)]
+    fail: bool,
     /// The node
-    #[arg(short = 'N', long, value_name = "NAME")]
+    #[arg(
+        short = 'N',
+        long,
+        short_alias = 'H',
+        alias = "host-uname",
+        value_name = "NAME"
+    )]
     node: Option<String>,
     /// Read a meta attribute, such as `notify`
     #[arg(short, long)]
@@ -69,6 +80,14 @@ impl Options {
         }
         if self.list_operations {
             return operations::list(&self.resource, self.node.as_deref());
+        }
+        if self.fail {
+            let node = find(&nodes()?, self.node.as_deref())?.name;
+            control().ask::<String>(&Request::Change(Change::Fail {
+                resource: self.resource,
+                node,
+            }))?;
+            return Ok(String::new());
         }
         if self.ban {
             let relocation = Relocation::new(&self.resource, self.node.as_deref());

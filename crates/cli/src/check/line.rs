@@ -9,6 +9,7 @@ use ringwright_config::lint::Finding;
 use ringwright_term::counted;
 
 use super::explain::colour;
+use super::unsupported::Unsupported;
 use super::{Checked, count, draw, sanitized, settings};
 
 const BOLD: Style = Style::new().bold();
@@ -78,11 +79,14 @@ fn line(found: &Checked, together: &[&Finding]) -> String {
 
 /// Prints the reasons why a ringwright node would not run the files; reasons that apply to several files are merged.
 fn unsupported(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
-    let mut files: Vec<(&str, Vec<usize>)> = Vec::new();
+    let mut files: Vec<(&Unsupported, Vec<usize>)> = Vec::new();
     for reason in &found.unsupported {
-        match files.iter_mut().find(|(text, _)| *text == reason.reason) {
+        match files
+            .iter_mut()
+            .find(|(known, _)| known.reason == reason.reason)
+        {
             Some((_, files)) => files.push(reason.file),
-            None => files.push((&reason.reason, vec![reason.file])),
+            None => files.push((reason, vec![reason.file])),
         }
     }
     for (reason, files) in files {
@@ -90,11 +94,12 @@ fn unsupported(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
             [one] => sanitized(found.name(*one)),
             many => counted(many.len(), "file"),
         };
-        writeln!(
-            out,
-            "ringwright does not support {which}: {}",
-            sanitized(reason)
-        )?;
+        let lead = if reason.is_refused {
+            "ringwright does not support"
+        } else {
+            "ringwright differs from corosync in"
+        };
+        writeln!(out, "{lead} {which}: {}", sanitized(&reason.reason))?;
     }
     Ok(())
 }

@@ -11,6 +11,8 @@ pub(super) struct Unsupported {
     pub(super) file: usize,
     /// The reason as part of a sentence, with the key.
     pub(super) reason: String,
+    /// False if the node runs, and only ignores a key.
+    pub(super) is_refused: bool,
 }
 
 /// Returns the reasons for all files that corosync accepts, in the order of the files.
@@ -25,10 +27,19 @@ pub(super) fn unsupported(cluster: &Cluster, version: Option<CorosyncVersion>) -
         .filter(|(_, parsed)| is_accepted(parsed))
         .flat_map(|(file, parsed)| {
             let errors = from_conf::unsupported(&parsed.config).into_iter();
-            errors.map(move |error| Unsupported {
-                file,
-                reason: error.to_string(),
-            })
+            let reasons = errors.map(|error| (error.to_string(), true));
+            let ignored = parsed
+                .config
+                .ignored_keys()
+                .into_iter()
+                .map(|line| (line, false));
+            reasons
+                .chain(ignored)
+                .map(move |(reason, is_refused)| Unsupported {
+                    file,
+                    reason,
+                    is_refused,
+                })
         });
     reasons.collect()
 }

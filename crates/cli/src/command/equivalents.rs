@@ -1,9 +1,10 @@
 //! Maps commands of pcs and crmsh to their equivalents.
 
-const DEBUG: &str = "why an agent failed is shown by `ringwright status`";
+const DEBUG: &str =
+    "the last lines of a failed agent are in `ringwright status`, and the daemon's log has all";
 
 /// The words of a pcs or crmsh command, and its equivalent or a hint.
-const EQUIVALENTS: [(&str, &str); 88] = [
+const EQUIVALENTS: [(&str, &str); 81] = [
     (
         "acl",
         "only root and the daemon's user may change a cluster",
@@ -43,11 +44,7 @@ const EQUIVALENTS: [(&str, &str); 88] = [
         "cluster setup",
         "write /etc/corosync/corosync.conf, then `ringwright check --local` and `ringwright keygen`",
     ),
-    ("cluster standby", "`ringwright node standby`"),
-    ("cluster unstandby", "`ringwright node unstandby`"),
-    ("stonith cleanup", "`ringwright resource cleanup`"),
     ("cluster start", "`systemctl start ringwright`"),
-    ("cluster status", "`ringwright status`"),
     ("cluster stop", "`systemctl stop ringwright`"),
     ("cluster verify", "`ringwright place FILE`"),
     (
@@ -119,8 +116,6 @@ const EQUIVALENTS: [(&str, &str); 88] = [
         "quorum device",
         "change `quorum { device }` in every corosync.conf, then `ringwright reload`",
     ),
-    ("quorum expected-votes", "`ringwright quorum expected`"),
-    ("quorum status", "`ringwright quorum`"),
     ("quorum unblock", "`ringwright quorum cancel-wait-for-all`"),
     (
         "resource bundle",
@@ -145,10 +140,6 @@ const EQUIVALENTS: [(&str, &str); 88] = [
     ("resource providers", "`ringwright resource agents`"),
     ("resource relations", "`ringwright constraint ref`"),
     ("resource relocate", "`ringwright resource move`"),
-    (
-        "resource safe-disable",
-        "`ringwright place --why ID`, then `ringwright resource disable`",
-    ),
     ("resource standards", "`ringwright resource agents`"),
     ("resource start", "`ringwright resource enable`"),
     ("resource stop", "`ringwright resource disable`"),
@@ -156,26 +147,16 @@ const EQUIVALENTS: [(&str, &str); 88] = [
     ("resource unmove", "`ringwright resource clear`"),
     (
         "stonith sbd",
-        "watchdog fencing is not supported: `ringwright stonith create` adds a fence device",
+        "sbd is not needed: set resources.watchdog_device in corosync.conf, then `ringwright property set stonith-watchdog-timeout=30s`",
     ),
 ];
 
 /// Words and options of pcs that a ringwright command lacks: the command, the word, and what to do instead.
-const OPTIONS: [(&str, &str, &str); 8] = [
+const OPTIONS: [(&str, &str, &str); 6] = [
     (
         "resource config",
         "--output-format",
         "`ringwright cib show --crm` prints text that `cib load` reads",
-    ),
-    (
-        "resource disable",
-        "--safe",
-        "`ringwright constraint ref ID` shows what depends on it",
-    ),
-    (
-        "resource disable",
-        "--simulate",
-        "`ringwright constraint ref ID` shows what depends on it",
     ),
     (
         "resource failcount",

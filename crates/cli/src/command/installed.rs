@@ -12,7 +12,7 @@ use ringwright_cib::near;
 use ringwright_linux::agent::Paths;
 use ringwright_term::{Failure, width, wrapped};
 
-use super::validate::describe;
+use crate::describe::describe;
 
 /// Agents to list.
 #[derive(Debug, Args)]

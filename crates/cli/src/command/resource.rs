@@ -18,12 +18,14 @@ use ringwright_term::Failure;
 use super::Outcome;
 use super::defaults::Defaults;
 use super::destination::Destination;
+use super::disable::Caution;
 use super::installed::{Agents, Description, check_device, full_name};
 use super::restart::{FailCount, Restart, instances};
 use super::structure::{Structure, check_promotable};
 use super::utilization::Utilization;
-use super::validate::{describe, warn_of_unknown};
+use super::validate::{validate_with_agent, warn_of_unknown};
 use crate::configuration::{Configuration, Target, parsed};
+use crate::describe::describe;
 use crate::text;
 
 /// Create and control resources, with the syntax of `pcs resource`
@@ -67,9 +69,9 @@ pub(super) struct ShowArgs {
 pub(super) struct ResourceArgs {
     /// Ids of resources, or for `enable` and `disable` tags
     #[arg(value_name = "RESOURCE", required = true)]
-    resources: Vec<String>,
+    pub(super) resources: Vec<String>,
     #[command(flatten)]
-    target: Target,
+    pub(super) target: Target,
 }
 
 #[derive(Debug, Args)]
@@ -102,6 +104,10 @@ pub(super) struct Update {
 }
 
 #[derive(Debug, Args)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a command-line option"
+)]
 pub(super) struct CreateArgs {
     /// Id of the new resource
     id: String,
@@ -130,6 +136,12 @@ pub(super) struct CreateArgs {
     /// Add only the specified operations and a monitor
     #[arg(long)]
     no_default_ops: bool,
+    /// Give `meta` after `clone` or `promotable` to the clone, as with pcs 0.12
+    #[arg(long)]
+    future: bool,
+    /// Let the agent validate the parameters on this host first
+    #[arg(long)]
+    agent_validation: bool,
     /// Create it even if it doesn't match the agent's description, or if there is none
     #[arg(long)]
     force: bool,
@@ -220,7 +232,12 @@ Examples:
     Enable(ResourceArgs),
     /// Stop resources on all nodes
     #[command(after_help = "Example:\n  ringwright resource disable ClusterIP")]
-    Disable(ResourceArgs),
+    Disable {
+        #[command(flatten)]
+        which: ResourceArgs,
+        #[command(flatten)]
+        caution: Caution,
+    },
     /// Stop a resource, and start it again
     #[command(
         after_help = "Examples:\n  ringwright resource restart web\n  ringwright resource restart db-clone n2"
@@ -287,7 +304,11 @@ impl Resource {
                 configuration,
             } => cleanup(&configuration, words, node)?,
             Command::Enable(which) => which.enable()?,
-            Command::Disable(which) => which.disable()?,
+            Command::Disable { which, caution } => {
+                if caution.allows(&which.target.configuration, &which.resources)? {
+                    which.disable()?;
+                }
+            }
             Command::Restart(restart) => restart.run()?,
             Command::Failcount(counts) => counts.run()?,
             Command::Delete(unwanted) => unwanted.which.delete()?,
@@ -329,12 +350,15 @@ impl CreateArgs {
 
     fn run(self) -> Result<(), Failure> {
         let agent = full_name(&self.agent)?;
-        let mut wanted = Create::read(&self.id, &agent, &self.words)?;
+        let mut wanted = Create::read_as(&self.id, &agent, &self.words, self.future)?;
         if let Some(group) = &self.group {
             wanted.place(group)?;
         }
-        if let Some(place) = &mut wanted.group {
+        if let Some(place) = wanted.group.as_mut().filter(|_| self.group.is_some()) {
             (place.before, place.after) = (self.before, self.after);
+        }
+        if self.agent_validation && !self.force {
+            validate_with_agent(&wanted)?;
         }
         wanted.disabled = self.disabled;
         wanted.force = self.force;

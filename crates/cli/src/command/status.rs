@@ -7,6 +7,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{Args, Subcommand};
+use ringwright_cib::value::{Strictness, parse_duration};
 use ringwright_control::client::Control;
 use ringwright_control::resources::{Cib, ResourceEvent, Resources};
 use ringwright_control::{Request, report};
@@ -71,6 +72,20 @@ enum Part {
     Corosync(Members),
     /// Show votes and quorum, like `ringwright quorum`
     Quorum(Quorum),
+    /// Wait until no action is in progress or pending
+    #[command(after_help = "Example:\n  ringwright status wait 2min")]
+    Wait {
+        /// Fail after this time: 90, 90s, 2min; 1 h by default
+        #[arg(value_name = "TIMEOUT", value_parser = timeout, default_value = "1h", hide_default_value = true)]
+        timeout: Duration,
+        #[command(flatten)]
+        control: Control,
+    },
+}
+
+fn timeout(text: &str) -> Result<Duration, &'static str> {
+    let time = parse_duration(text, Strictness::Documented).filter(|time| !time.is_zero());
+    time.ok_or("expected a time such as 90s")
 }
 
 impl Part {
@@ -82,6 +97,7 @@ impl Part {
                 text::nodes(&mut text, &control.resources()?.nodes);
                 write!(anstream::stdout().lock(), "{text}")?;
             }
+            Self::Wait { timeout, control } => drop(control.wait_idle(timeout)?),
             Self::Corosync(members) => return members.run(),
             Self::Quorum(quorum) => return quorum.run(),
         }

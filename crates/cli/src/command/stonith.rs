@@ -249,7 +249,7 @@ impl Stonith {
 }
 
 /// Asks to fence a node, and waits until that has succeeded or failed.
-fn fence(control: &Control, name: &str) -> Result<(), Failure> {
+pub(crate) fn fence(control: &Control, name: &str) -> Result<(), Failure> {
     let ended = |state: &resources::Resources| {
         let mut past = state.fencings.iter().rev();
         past.find(|past| past.node == name).cloned()

@@ -11,8 +11,9 @@ use ringwright_cib::primitive::agent_of;
 use ringwright_term::Failure;
 
 use super::defaults::Defaults;
-use super::validate::{describe, warn_of_unknown};
+use super::validate::warn_of_unknown;
 use crate::configuration::{Configuration, Target};
+use crate::describe::describe;
 
 /// These are commands of `ringwright resource`.
 #[derive(Debug, Subcommand)]

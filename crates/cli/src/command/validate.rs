@@ -1,9 +1,11 @@
 //! Finds probable errors in a whole configuration: those that `resource create` and `constraint` refuse.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use ringwright_cib::agent::{Agent, Class, MetaData};
-use ringwright_cib::edit::create::check_parameters;
+use ringwright::Executor;
+use ringwright_cib::agent::{Agent, Class};
+use ringwright_cib::edit::create::{Create, check_parameters};
 use ringwright_cib::edit::pairs::Pair;
 use ringwright_cib::edit::{EditError, EditResult, find, operation, property};
 use ringwright_cib::options::{OptionError, check_meta, check_option, defaults, meta_names};
@@ -11,7 +13,10 @@ use ringwright_cib::primitive::{agent_of, base_id};
 use ringwright_cib::{Attrs, Cib, Constraint, Expression, Primitive, Resource, Rule, near};
 use ringwright_linux::LinuxExecutor;
 use ringwright_linux::address::AddressSpec;
+use ringwright_node::resource::{Action, AttemptId, ExitCode, Operation};
 use ringwright_term::Failure;
+
+use crate::describe::describe;
 
 /// Returns the errors that are new in `after`, one per line.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
@@ -171,21 +176,35 @@ pub(super) fn warn_of_unknown(pairs: &[Pair]) {
     }
 }
 
-/// Reads the metadata of an OCF or fence agent on this host; agents of other classes have none.
-pub(super) fn describe(agent: &Agent, force: bool) -> Result<Option<MetaData>, Failure> {
-    if agent.class != Class::Ocf && !agent.is_device() {
-        return Ok(None);
-    }
+/// Refuses parameters that an OCF agent's action `validate-all` refuses.
+pub(super) fn validate_with_agent(wanted: &Create) -> Result<(), Failure> {
+    let action = Action {
+        attempt: AttemptId::default(),
+        resource: wanted.id.clone(),
+        agent: wanted.agent.clone(),
+        operation: Operation::ValidateAll,
+        interval: Duration::ZERO,
+        timeout: Duration::from_secs(20),
+        parameters: wanted.params.iter().cloned().collect(),
+        meta: BTreeMap::new(),
+        lease: None,
+    };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    match runtime.block_on(LinuxExecutor::default().describe(agent)) {
-        Ok(described) => Ok(Some(described)),
-        Err(_) if force => Ok(None),
-        Err(error) => Err(Failure::new(format!(
-            "{agent}: {error}; --force adds the resource anyway"
-        ))),
+    let outcome = runtime.block_on(LinuxExecutor::default().execute(&action, None));
+    if matches!(outcome.code, ExitCode::Ok | ExitCode::Unimplemented) {
+        return Ok(());
     }
+    let lines = [format!("{}: {outcome}", wanted.agent)]
+        .into_iter()
+        .chain(outcome.log);
+    Err(Failure::new(
+        lines
+            .chain(["--force does it anyway".into()])
+            .collect::<Vec<_>>()
+            .join("\n"),
+    ))
 }
 
 /// Refuses parameters with which a floating address can't start. Other agents check their parameters themselves.

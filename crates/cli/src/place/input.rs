@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anstyle::{AnsiColor, Style};
 use memmap2::{Advice, MmapMut};
-use ringwright_cib::{Cib, Diagnostic, Resource};
+use ringwright_cib::{Cib, Diagnostic, Resource, crm};
 use ringwright_control::client::Control;
 use ringwright_control::{Request, resources};
 use ringwright_placement::UnsupportedFeatures;
@@ -83,7 +83,38 @@ pub(super) fn case(path: &Path) -> String {
 /// Returns a file's name and its configuration; prints warnings on standard error.
 pub(crate) fn cib(path: &Path) -> Result<(String, Cib), Failure> {
     let name = name(path);
+    from_xml(read(path, &name)?, name)
+}
+
+/// Like [`cib`], but also reads the text of `crm configure show`. That has no status, so its nodes are online and run nothing yet.
+pub(super) fn cib_or_crm(path: &Path) -> Result<(String, Cib), Failure> {
+    let name = name(path);
     let content = read(path, &name)?;
+    let is_statement = |line: &str| {
+        ["node ", "primitive "]
+            .iter()
+            .any(|word| line.starts_with(word))
+    };
+    let crm = Some(&content)
+        .filter(|it| !it.trim_ascii_start().starts_with(b"<"))
+        .and_then(|it| std::str::from_utf8(it).ok());
+    let Some(crm) = crm.filter(|text| text.lines().any(is_statement)) else {
+        return from_xml(content, name);
+    };
+    let mut cib = Cib::builder().build().map_err(Failure::new)?;
+    crm::load(crm, &mut cib).map_err(|error| unusable(&name, error))?;
+    let nodes: Vec<_> = cib
+        .nodes
+        .iter()
+        .filter_map(|node| node.attrs.get("uname").map(str::to_owned))
+        .collect();
+    for node in nodes {
+        cib.node_up(&node).map_err(|error| unusable(&name, error))?;
+    }
+    Ok((name, cib))
+}
+
+fn from_xml(content: Content, name: String) -> Result<(String, Cib), Failure> {
     let text = text(&content, &name)?;
     let parsed = Cib::parse(&name, text)
         .map_err(|error| Failure::with_status(UNUSABLE, pointed(text, &error)))?;

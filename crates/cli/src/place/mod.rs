@@ -141,7 +141,7 @@ fn place_file(
             input::cluster(&settings.control, &why)?,
         )
     } else {
-        input::cib(path)?
+        input::cib_or_crm(path)?
     };
     for event in &settings.events {
         apply_event(&mut cib, event, options)

@@ -509,7 +509,10 @@ fn current_state(text: &mut String, snapshot: &Resources) {
     let unfenced = unfenced.map(|(node, why)| format!("{node}: {why}"));
     part("Waiting to be fenced", unfenced.collect());
     part("Cannot be planned", snapshot.impossible.clone());
-    let failures = snapshot.failures.iter().map(failed);
+    let failures = snapshot.failures.iter().flat_map(|failure| {
+        let log = failure.log.iter().map(|line| format!("  | {line}"));
+        std::iter::once(failed(failure)).chain(log)
+    });
     part("Failed actions", failures.collect());
     part("Warnings", snapshot.warnings.clone());
 }

@@ -29,6 +29,7 @@ pub(crate) fn change(change: Change) -> manager::Change {
         Change::Attribute {
             node, name, value, ..
         } => manager::Change::Attribute { node, name, value },
+        Change::Fail { resource, node } => manager::Change::Fail { resource, node },
         Change::ConfirmFenced { node } => manager::Change::ConfirmFenced { node },
     }
 }
@@ -440,6 +441,7 @@ fn failures(manager: &Manager) -> Vec<Failure> {
                     status: record.status,
                     call: record.call,
                     reason: record.reason.clone(),
+                    log: record.log.clone(),
                     at: record.changed,
                     took_ms: record.took_ms,
                 });

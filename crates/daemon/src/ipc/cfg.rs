@@ -76,6 +76,11 @@ impl Session {
                 };
                 cfg::done(Done::ReopenLogs, code)
             }
+            Request::Node(node, 1)
+                if daemon.file.is_knet() && daemon.file.addresses(node).is_empty() =>
+            {
+                cfg::unknown_node()
+            }
             Request::Node(node, version) => {
                 let links = self.links(node).await;
                 let reachable = links.iter().any(|link| link.connected);

@@ -8,7 +8,7 @@ use ringwright::{GroupSession, Refused};
 use ringwright_ipc::message::Malformed;
 use ringwright_ipc::message::cpg::{self, Done, IterationType, Request};
 use ringwright_ipc::{Code, Message};
-use ringwright_node::group::{JoinError, PartialKind, Process as Member};
+use ringwright_node::group::{JoinError, Process as Member};
 use ringwright_node::{GroupName, Rejected};
 use tracing::{debug, warn};
 
@@ -72,10 +72,6 @@ impl Session {
             }
             Request::SendPart(part) => {
                 let code = match self.sender() {
-                    // The program waits for the response, so it can't read its events meanwhile.
-                    Some(_) if part.kind == PartialKind::First && self.outbox.is_behind() => {
-                        Code::TryAgain
-                    }
                     Some(session) => {
                         let sent = session.sender().send_part(part).await;
                         if sent.is_ok() {

@@ -12,8 +12,9 @@ use tokio::time::{sleep, timeout};
 /// Shortest and longest pause between attempts to send to a program whose ring is full, since programs don't signal reads.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
 
-/// Time for which the requests of a program that reads no events are delayed. It may be waiting for the response to a later one.
-const STALL_MAX: Duration = Duration::from_secs(2);
+/// Time for which the requests of a program that reads no events are delayed. Many read nothing while they send, or while they repeat a
+/// call that found the queue of requests full.
+const STALL_MAX: Duration = Duration::from_millis(20);
 
 /// Queues events for a program and sends them.
 #[derive(Debug)]
@@ -72,7 +73,7 @@ impl Outbox {
     }
 
     /// Returns true if the program has many unread events.
-    pub(super) fn is_behind(&self) -> bool {
+    fn is_behind(&self) -> bool {
         self.events.borrow().is_behind()
     }
 

@@ -166,6 +166,8 @@ async fn answer(
     let mut batch = Vec::new();
     loop {
         requests.recv(&mut batch).await?;
+        // A program that sends may have read events just before, which it doesn't signal.
+        outbox.flush()?;
         for request in batch.drain(..) {
             program.requests.update(|count| count + 1);
             if let Some(response) = session.answer(&request).await {

@@ -4,7 +4,7 @@
 //! |---|---|---|---|---|
 //! | 0 | links, obsolete | | 0 | 10272 bytes: u32 count @24, 16 names of 128 bytes @32, 16 states of 512 @2080 |
 //! | 1 | re-enable a link, obsolete | | 1 | always "not supported" |
-//! | 2 | kill a node | u32 node @16, u16 length @24, reason of 256 bytes @32 | 8 | |
+//! | 2 | kill a node | u32 node @16, u16 length @24, reason of 256 bytes @26 | 8 | |
 //! | 3 | shut down | u32 kind @16 | 9 | |
 //! | 4 | reply to event 10 | u32 yes @16 | 13 | |
 //! | 5 | addresses | u32 node @16, 0 for this one | 11 | u32 family @24, u32 count @28, 16 bytes each @32 |
@@ -80,9 +80,10 @@ impl Request {
             2 => {
                 let node = NodeId(r.padded_u32()?);
                 let len = usize::from(r.u16()?);
-                r.skip(6)?;
                 let place = r.take(KillReason::MAX)?;
-                let reason = place.get(..len).unwrap_or(place);
+                // The length counts the terminator. libcfg leaves its stack in the rest.
+                let end = place.iter().position(|byte| *byte == 0);
+                let reason = &place[..end.map_or(place.len(), |end| end + 1).min(len)];
                 Self::Kill(node, KillReason::new(reason).unwrap_or_default())
             }
             3 => Self::Shutdown(match r.u32()? {
@@ -216,6 +217,12 @@ pub fn node(node: NodeId, version: u32, reachable: bool, links: &[Link]) -> Mess
     })
 }
 
+/// Returns the response to [`Request::Node`] for a node that isn't in the nodelist.
+#[must_use]
+pub fn unknown_node() -> Message {
+    Message::new(16, Code::FailedOperation, 32, |_| {})
+}
+
 /// Returns the event that asks a program whether the daemon may stop.
 #[must_use]
 pub fn may_stop(kind: Shutdown) -> Message {
@@ -227,4 +234,26 @@ pub fn may_stop(kind: Shutdown) -> Message {
 fn put_text(w: &mut Writer, text: &str, len: usize) {
     let bytes = &text.as_bytes()[..text.len().min(len - 1)];
     w.bytes(bytes).zeros(len - bytes.len());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The layout is that of libcfg 3.1.7, which doesn't clear the rest of the request.
+    #[test]
+    fn a_kill_takes_its_reason_and_nothing_else() {
+        let mut request = [0xaa; 288];
+        request[..4].copy_from_slice(&2_u32.to_ne_bytes());
+        request[16..20].copy_from_slice(&7_u32.to_ne_bytes());
+        request[26..33].copy_from_slice(b"broken\0");
+        for len in [7_u16, 200] {
+            request[24..26].copy_from_slice(&len.to_ne_bytes());
+            let expected = Request::Kill(NodeId(7), KillReason::new(b"broken\0").unwrap());
+            assert_eq!(
+                Request::decode(&Bytes::copy_from_slice(&request)),
+                Ok(expected)
+            );
+        }
+    }
 }

@@ -34,6 +34,7 @@ pub enum Code {
     NameNotFound = 17,
     NoResources = 18,
     NotSupported = 19,
+    FailedOperation = 21,
     MessageError = 22,
     NoSections = 27,
 }

@@ -62,7 +62,7 @@ async fn listen(shared: &Shared) -> Option<Claims> {
         .ok()?
 }
 
-/// Returns the next claim of another host, but not before `earliest`. Cancel safe.
+/// Returns the next claim of another host, but not before `earliest`.
 async fn next_claim(claims: Option<&Claims>, earliest: Instant) -> AddressError {
     sleep_until(earliest).await;
     if let Some(claims) = claims

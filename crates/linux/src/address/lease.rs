@@ -216,7 +216,8 @@ impl AddressLease {
     /// Fails with [`AddressError::Duplicate`] if another host on the network also has the address. Both keep it: neither can tell
     /// which one owns it.
     pub(super) async fn check_rivals(&self) -> Result<(), AddressError> {
-        let Some(place) = self.shared.lock().place.clone() else {
+        let place = self.shared.lock().place.clone();
+        let Some(place) = place.filter(|_| self.shared.spec.probes.count > 0) else {
             return Ok(());
         };
         let (ip, revoked_hosts) = (self.shared.spec.ip, &self.shared.revoked_hosts);

@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::net::UdpSocket;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tracing::debug;
 
 use super::announce::raw;
 use super::arp::{Arp, Mac, SENDER_IP};
 use super::error::AddressError;
-use super::kernel::Place;
+use super::kernel::{PROTOCOL, Place, all_addresses};
 use super::neighbour;
 use super::packet::{ArpReceiver, Hardware, PacketSocket, macs};
 use super::spec::Frames;
@@ -67,10 +67,12 @@ enum Receiver {
 pub(super) struct Claims {
     receiver: Receiver,
     ip: IpAddr,
-    link: String,
     hardware: Hardware,
     /// Another interface of this host may be on the same network and answer for it.
     own: Vec<Mac>,
+    place: Place,
+    /// The MAC with which the network itself answers for every address.
+    proxy: OnceLock<Mac>,
 }
 
 impl Claims {
@@ -106,19 +108,75 @@ impl Claims {
         Ok(Some(Self {
             receiver,
             ip,
-            link: place.name.clone(),
+            place: place.clone(),
+            proxy: OnceLock::new(),
             hardware,
             own: ADDRESSES.run(macs).await?,
         }))
     }
 
-    /// Waits for another host's claim, and describes it. Cancel safe.
+    /// Waits for another host's claim, and describes it. If this is cancelled, a claim may be missed.
     pub(super) async fn next_owner(&self) -> io::Result<AddressError> {
-        self.next().await.map(|claim| self.duplicate(&claim))
+        loop {
+            let claim = self.next().await?;
+            if !self.is_proxy(&claim).await {
+                return Ok(self.duplicate(&claim));
+            }
+        }
+    }
+
+    /// Returns true if a claim comes from a network that answers every ARP request, as those of clouds do. Its MAC also answers for
+    /// addresses that no other host can have: this host's own, and that of the network.
+    async fn is_proxy(&self, claim: &Claim) -> bool {
+        let (IpAddr::V4(ip), Some(mac)) = (self.ip, claim.mac) else {
+            return false;
+        };
+        if self.proxy.get() == Some(&mac) {
+            return true;
+        }
+        let is_proxy = timeout(ANSWER_TIMEOUT, self.ask_for_impossible(ip, mac)).await;
+        let is_proxy = matches!(is_proxy, Ok(Ok(())));
+        if is_proxy {
+            let _ = self.proxy.set(mac);
+        }
+        is_proxy
+    }
+
+    /// Probes for addresses that no other host can have, and returns once `mac` has answered for one.
+    async fn ask_for_impossible(&self, ip: Ipv4Addr, mac: Mac) -> io::Result<()> {
+        let own = ADDRESSES.run(all_addresses).await?.into_iter();
+        // Another host may well have a floating address that has expired here.
+        let own = own
+            .filter(|it| it.link == self.place.link && it.protocol != PROTOCOL && it.ip != self.ip);
+        let own = own.filter_map(|it| match it.ip {
+            IpAddr::V4(own) => Some(own),
+            IpAddr::V6(_) => None,
+        });
+        let host_bits = 32_u32.saturating_sub(self.place.prefix_len.into());
+        let network = (2..32)
+            .contains(&host_bits)
+            .then(|| Ipv4Addr::from_bits(ip.to_bits() >> host_bits << host_bits));
+        let impossible: Vec<_> = own.take(1).chain(network).collect();
+        let (answers, sender) = (
+            ArpReceiver::open(self.place.link, &[])?,
+            PacketSocket::sender(&self.hardware)?,
+        );
+        for ip in &impossible {
+            sender.send(&Arp::probe(self.hardware.mac, *ip)).await?;
+        }
+        loop {
+            let answer = answers.receive().await?;
+            if impossible
+                .iter()
+                .any(|ip| answer.owner(self.hardware.mac, *ip, [0; 4]) == Some(mac))
+            {
+                return Ok(());
+            }
+        }
     }
 
     fn duplicate(&self, claim: &Claim) -> AddressError {
-        let (ip, link, mac) = (self.ip, self.link.clone(), claim.mac);
+        let (ip, link, mac) = (self.ip, self.place.name.clone(), claim.mac);
         AddressError::Duplicate { ip, link, mac }
     }
 
@@ -159,8 +217,13 @@ pub(super) async fn probe<F: Future<Output = bool>>(
     revoked_hosts: &RevokedHosts,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    let conflicts =
-        |claim: &Claim| claim.answers || !claim.mac.is_some_and(|mac| revoked_hosts.has(mac));
+    // The last holder's probe or announcement may still be under way. A host that really wants the address keeps sending.
+    let first = OnceLock::new();
+    let conflicts = |claim: &Claim| {
+        let persists =
+            ip.is_ipv6() || first.get_or_init(Instant::now).elapsed() > probes.interval / 2;
+        claim.answers || persists && !claim.mac.is_some_and(|mac| revoked_hosts.has(mac))
+    };
     find(ip, place, probes, conflicts, may).await
 }
 
@@ -216,7 +279,7 @@ async fn find<F: Future<Output = bool>>(
         let next = Instant::now() + probes.interval;
         while let Ok(claim) = timeout_at(next, claims.next()).await {
             let claim = claim?;
-            if conflicts(&claim) {
+            if conflicts(&claim) && !claims.is_proxy(&claim).await {
                 return Err(claims.duplicate(&claim));
             }
         }

@@ -177,6 +177,9 @@ impl AddressExecutor {
                         code: ExitCode::NotInstalled,
                         ..outcome
                     },
+                    AddressError::Duplicate { .. } => {
+                        outcome.because(&format!("{error}; probe_count=0 skips this check"))
+                    }
                     _ => outcome,
                 }
             }

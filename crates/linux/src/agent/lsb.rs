@@ -4,11 +4,11 @@ use ringwright_node::resource::{Action, ExitCode, Operation, Outcome};
 use tokio::process::Command;
 
 use super::environment::PATH;
+use super::log::AgentLog;
 use super::ocf::missing;
-use super::outcome::outcome;
+use super::outcome::{not_supported, outcome};
 use super::paths::Paths;
 use super::process::run;
-use super::systemd::not_supported;
 
 /// Returns true if this host has the init script for an action's agent.
 pub(crate) fn exists(paths: &Paths, action: &Action) -> bool {
@@ -30,12 +30,14 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     let mut command = Command::new(&path);
     command.arg(verb).current_dir("/");
     command.env_clear().env("PATH", PATH).env("LC_ALL", "C");
-    let finished = run(command, b"", action.timeout).await;
+    let mut log = AgentLog::of(action);
+    let finished = run(command, b"", action.timeout, |line| log.add(line)).await;
     let looks = action.operation == Operation::Monitor;
-    outcome(finished, &path, action.timeout, |status| match status {
+    let outcome = outcome(finished, &path, action.timeout, |status| match status {
         // LSB core 5.0, section 22.2: 1 and 2 mean dead with files left behind, 3 means not running.
         1..=3 if looks => ExitCode::NotRunning,
         4.. if looks => ExitCode::Error,
         other => ExitCode::from(other),
-    })
+    });
+    log.attach(outcome)
 }

@@ -3,15 +3,20 @@
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
-use ringwright_node::resource::{Action, Execution, ExitCode, Outcome};
+use ringwright_cib::agent::MetaData;
+use ringwright_node::resource::{Action, Execution, ExitCode, Operation, Outcome};
 use tokio::process::Command;
-use tracing::{debug, warn};
+use tokio::time::Instant;
+use tracing::warn;
 
 use super::environment::{InvalidName, environment};
+use super::log::AgentLog;
 use super::outcome::outcome;
 use super::paths::Paths;
 use super::process::run;
+use super::reload::Reloads;
 
 /// Returns the path of the script for an action's agent.
 fn script(paths: &Paths, action: &Action) -> PathBuf {
@@ -19,8 +24,44 @@ fn script(paths: &Paths, action: &Action) -> PathBuf {
     root.join(&action.agent.provider).join(&action.agent.kind)
 }
 
-/// Runs an OCF agent for one action.
-pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
+/// Runs an OCF agent for one action. If the resource runs afterwards, the outcome says which parameters the agent can reload.
+pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -> Outcome {
+    let end = Instant::now() + action.timeout;
+    let left = || end.saturating_duration_since(Instant::now());
+    let path = script(paths, action);
+    let describe = || async {
+        let described = Box::pin(call(paths, action, Operation::MetaData, left())).await;
+        // An agent without a readable description can't reload, and isn't asked again.
+        (described.execution == Execution::Done)
+            .then(|| MetaData::parse(&described.output).unwrap_or_default())
+    };
+    let operation = match action.operation {
+        Operation::ReloadAgent => reloads
+            .get(&path, describe())
+            .await
+            .map_or(Operation::ReloadAgent, |it| it.operation),
+        other => other,
+    };
+    let mut outcome = call(paths, action, operation, left()).await;
+    let sets_parameters = action.is_probe()
+        || matches!(
+            action.operation,
+            Operation::Start
+                | Operation::Promote
+                | Operation::Demote
+                | Operation::MigrateFrom
+                | Operation::ReloadAgent
+        );
+    if sets_parameters && outcome.runs() {
+        outcome.restart_parameters = reloads
+            .get(&path, describe())
+            .await
+            .map(|it| it.restart_parameters);
+    }
+    outcome
+}
+
+async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Duration) -> Outcome {
     let path = script(paths, action);
     if let Some(refused) = missing(&path) {
         return refused;
@@ -34,13 +75,11 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     };
     make_scratch(&paths.scratch);
     let mut command = Command::new(&path);
-    command.arg(action.operation.name());
+    command.arg(operation.name());
     command.env_clear().envs(variables).current_dir("/");
-    let finished = run(command, b"", action.timeout).await;
-    for line in finished.stderr.lines() {
-        debug!("{} {}: {line}", action.resource, action.operation);
-    }
-    outcome(finished, &path, action.timeout, ExitCode::from)
+    let mut log = AgentLog::of(action);
+    let finished = run(command, b"", limit, |line| log.add(line)).await;
+    log.attach(outcome(finished, &path, limit, ExitCode::from))
 }
 
 /// Returns the reason why `path` can't be run, if there is one.

@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
-use ringwright_node::resource::{Execution, ExitCode, Outcome};
+use ringwright_node::resource::{Execution, ExitCode, Operation, Outcome};
 
 use super::environment::REASON_PREFIX;
 use super::process::{ProcessResult, Termination};
@@ -48,6 +48,12 @@ pub(crate) fn outcome(
         took: finished.took,
         ..outcome
     }
+}
+
+/// Returns the outcome for an operation that a class of agents doesn't support.
+pub(crate) fn not_supported(operation: Operation, class: &str) -> Outcome {
+    let reason = format!("{class} does not support {operation}");
+    Outcome::failed(Execution::NotSupported, ExitCode::Unimplemented, &reason)
 }
 
 /// Returns the last reason that an agent gave on its standard error.

@@ -17,9 +17,7 @@ pub struct Paths {
     pub fence: PathBuf,
     /// Init scripts, `/etc/init.d`.
     pub init: PathBuf,
-    /// The program `systemctl`.
-    pub systemctl: PathBuf,
-    /// A path that exists if systemd is running, `/run/systemd/system`.
+    /// The runtime directory of systemd, `/run/systemd`, with the drop-ins of units. The system bus is in `dbus` beside it.
     pub systemd: PathBuf,
 }
 
@@ -32,8 +30,7 @@ impl Default for Paths {
             control: None,
             fence: "/usr/sbin".into(),
             init: "/etc/init.d".into(),
-            systemctl: "/usr/bin/systemctl".into(),
-            systemd: "/run/systemd/system".into(),
+            systemd: "/run/systemd".into(),
         }
     }
 }

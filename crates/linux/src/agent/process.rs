@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use ringwright_node::resource::OUTPUT_MAX;
+use ringwright_node::resource::{OUTPUT_MAX, REASON_MAX};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -44,8 +44,14 @@ pub(crate) struct ProcessResult {
 }
 
 /// Runs `command` in its own process group with `input` as its standard input. On timeout, or if the future is dropped, the whole
-/// group is killed. Processes that are still running after the program has exited, such as daemons, are left alone.
-pub(crate) async fn run(mut command: Command, input: &[u8], limit: Duration) -> ProcessResult {
+/// group is killed. Processes that are still running after the program has exited, such as daemons, are left alone. `on_line`
+/// gets each line of its standard error as it is written.
+pub(crate) async fn run(
+    mut command: Command,
+    input: &[u8],
+    limit: Duration,
+    on_line: impl FnMut(&str),
+) -> ProcessResult {
     let start = Instant::now();
     command.process_group(0).kill_on_drop(true);
     command.stdin(if input.is_empty() {
@@ -73,8 +79,18 @@ pub(crate) async fn run(mut command: Command, input: &[u8], limit: Duration) -> 
             let _ = into.write_all(input).await;
         }
     };
+    let mut lines = Lines {
+        begun: Vec::new(),
+        on_line,
+    };
     let termination = {
-        let io = async { tokio::join!(stdout.fill(out), stderr.fill(err), feed) };
+        let io = async {
+            tokio::join!(
+                stdout.fill(out, |_| {}),
+                stderr.fill(err, |bytes| lines.add(bytes)),
+                feed
+            )
+        };
         tokio::pin!(io);
         let end = wait(&mut child, &group, start + limit);
         tokio::pin!(end);
@@ -88,6 +104,7 @@ pub(crate) async fn run(mut command: Command, input: &[u8], limit: Duration) -> 
         }
     };
     group.done();
+    lines.end();
     finished(termination, &stdout, &stderr)
 }
 
@@ -141,6 +158,31 @@ impl Drop for Group {
     }
 }
 
+/// Splits output into lines, and cuts off what exceeds [`REASON_MAX`] bytes of each.
+struct Lines<F> {
+    begun: Vec<u8>,
+    on_line: F,
+}
+
+impl<F: FnMut(&str)> Lines<F> {
+    fn add(&mut self, bytes: &[u8]) {
+        for part in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let room = REASON_MAX.saturating_sub(self.begun.len());
+            self.begun.extend(part.iter().take(room));
+            if part.ends_with(b"\n") {
+                self.end();
+            }
+        }
+    }
+
+    fn end(&mut self) {
+        if !self.begun.is_empty() {
+            (self.on_line)(&String::from_utf8_lossy(&self.begun));
+            self.begun.clear();
+        }
+    }
+}
+
 /// The start of a program's output. The rest is read and discarded, so that the program never blocks on it.
 #[derive(Default)]
 struct Output {
@@ -148,10 +190,15 @@ struct Output {
 }
 
 impl Output {
-    async fn fill(&mut self, from: Option<impl AsyncRead + Unpin>) {
+    async fn fill(
+        &mut self,
+        from: Option<impl AsyncRead + Unpin>,
+        mut on_chunk: impl FnMut(&[u8]),
+    ) {
         let Some(mut from) = from else { return };
         let mut chunk = vec![0; 8192];
         while let Ok(length @ 1..) = from.read(&mut chunk).await {
+            on_chunk(&chunk[..length]);
             let room = OUTPUT_MAX.saturating_sub(self.bytes.len());
             self.bytes.extend(chunk.iter().take(length.min(room)));
         }
@@ -173,7 +220,7 @@ mod tests {
     async fn shell(script: &str, limit: Duration) -> ProcessResult {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", script]);
-        run(command, b"one\ntwo\n", limit).await
+        run(command, b"one\ntwo\n", limit, |_| {}).await
     }
 
     #[tokio::test]
@@ -237,7 +284,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_missing_program_is_reported() {
-        let finished = run(Command::new("/nonexistent"), b"", LONG).await;
+        let finished = run(Command::new("/nonexistent"), b"", LONG, |_| {}).await;
         let Termination::NotStarted(error) = finished.termination else {
             panic!("{finished:?}");
         };

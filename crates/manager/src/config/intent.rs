@@ -35,6 +35,12 @@ pub(crate) fn is_wanted(base: &StoredCib, resource: &str) -> bool {
     primitive.is_some_and(|primitive| !primitive.is_stopped)
 }
 
+/// Returns true if a configured resource that ran on a lost node only starts elsewhere after fencing.
+pub(crate) fn needs_fencing(base: &StoredCib, resource: &str) -> bool {
+    base.primitive(resource)
+        .is_some_and(|primitive| primitive.needs_fencing)
+}
+
 /// Returns true if the cluster doesn't manage a resource: by its meta-attributes, or in maintenance mode.
 pub(crate) fn is_unmanaged(base: &StoredCib, resource: &str) -> bool {
     let primitive = base.primitive(resource);

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use ringwright_cib::options::LEASE;
+use ringwright_cib::primitive::has_device;
 use ringwright_cib::value::{Strictness, parse_bool, parse_duration};
 
 use super::stored_cib::StoredCib;
@@ -25,6 +26,23 @@ pub(crate) fn is_leased(base: &StoredCib, action: &Action) -> bool {
     let ip = action.parameters.get("ip");
     let is_source = || ip.is_some_and(|ip| base.dependents().is_source(ip));
     configured.unwrap_or_else(|| action.agent.is_address() && !is_source())
+}
+
+/// Returns the time after which watchdogs have fenced a lost node, if they do. They only can if a partition without quorum stops its services.
+pub(crate) fn watchdog(base: &StoredCib) -> Option<Duration> {
+    let timeout = base.setting("stonith-watchdog-timeout").time();
+    (!timeout.is_zero() && fences(base) && stops_without_quorum(base)).then_some(timeout)
+}
+
+pub(crate) fn stops_without_quorum(base: &StoredCib) -> bool {
+    base.setting("no-quorum-policy")
+        .text()
+        .eq_ignore_ascii_case("stop")
+}
+
+/// Returns true if there is a fence device, or watchdogs fence.
+pub(crate) fn has_fencer(base: &StoredCib) -> bool {
+    has_device(base.document()) || watchdog(base).is_some()
 }
 
 /// Returns true if fencing is enabled.

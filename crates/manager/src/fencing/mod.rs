@@ -1,7 +1,7 @@
 //! Fencing: making sure that a node is off. One member asks the devices, and all members process the result.
 //!
 //! `guard` decides which nodes may be fenced, `request` handles an administrator's wish, `topology` chooses the devices,
-//! `sequence` orders the requests, and `report` processes the results. `served` and `notes` hold warnings for `status`.
+//! `sequence` orders the requests, and `report` processes the results. `watchdog` takes over where no device can fence. `served` and `notes` hold warnings for `status`.
 
 mod guard;
 mod notes;
@@ -12,6 +12,7 @@ mod served;
 pub(super) mod state;
 mod supplies;
 mod topology;
+pub(super) mod watchdog;
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -35,13 +36,14 @@ use super::graph::Work;
 use super::io::{Event, Output};
 use super::local::GRACE;
 use super::{Manager, Situation};
-use crate::config::intent;
+use crate::config::{intent, options};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
 use crate::shared::status::Presence;
 use crate::support::refusals;
 use crate::sync::message::{InFlight, Message};
 use crate::{Instant, NodeId};
 use sequence::{FenceSequence, Next};
+use watchdog::Resetting;
 
 /// Maximum pause between attempts. Pauses start at a second and double.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
@@ -87,6 +89,8 @@ enum FenceState {
     Asking(AttemptId, Instant),
     /// The devices reported success, and the ring has until this time to lose the node.
     Watching(Instant),
+    /// No device has fenced the node, and its watchdog has to.
+    Resetting(Resetting),
     Over {
         result: Result<(), NotFenced>,
         reported: bool,
@@ -360,15 +364,21 @@ impl Manager {
                 fence.state = FenceState::Waiting(now + least + Duration::from_nanos(more));
             }
             Next::Over => {
-                let result = fence.sequence.result();
-                fence.state = if result.is_ok() && heard && !fence.restarted {
+                fence.state = match fence.sequence.result() {
                     // The ring needs this long to notice that the node is gone.
-                    FenceState::Watching(now + self.lease_length.outage() * 2)
-                } else {
-                    FenceState::Over {
+                    Ok(()) if heard && !fence.restarted => {
+                        FenceState::Watching(now + self.lease_length.outage() * 2)
+                    }
+                    Err(devices) if options::watchdog(&self.shared.base).is_some() => {
+                        FenceState::Resetting(Resetting {
+                            devices,
+                            asked: None,
+                        })
+                    }
+                    result => FenceState::Over {
                         result,
                         reported: false,
-                    }
+                    },
                 };
             }
         }
@@ -415,7 +425,8 @@ impl Manager {
                 FenceState::Waiting(until)
                 | FenceState::Asking(_, until)
                 | FenceState::Watching(until) => Some(until),
-                FenceState::Proving(_) | FenceState::Over { .. } => None,
+                // Each visit of the token looks at these.
+                FenceState::Proving(_) | FenceState::Resetting(_) | FenceState::Over { .. } => None,
             });
         times.min()
     }
@@ -452,6 +463,14 @@ impl Manager {
                     let late = Outcome::failed(Execution::TimedOut, ExitCode::Error, reason);
                     fence.sequence.on_answer(&late);
                     self.continue_fencing(target);
+                }
+                FenceState::Resetting(ref wait) => {
+                    let wait = wait.clone();
+                    let state = self.await_reset(target, wait);
+                    self.fencing
+                        .own
+                        .entry(target)
+                        .and_modify(|fence| fence.state = state);
                 }
                 FenceState::Watching(_) if !heard || fence.restarted => {
                     fence.state = FenceState::Over {

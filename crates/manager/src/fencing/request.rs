@@ -4,8 +4,6 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use ringwright_cib::primitive::has_device;
-
 use super::super::Manager;
 use super::super::graph::Work;
 use super::guard::{NotFencedReason, TERMINATE, is_requested, judge_online};
@@ -19,7 +17,7 @@ impl Manager {
         let base = &self.shared.base;
         let why = if !options::fences(base) {
             "stonith-enabled is false".to_string()
-        } else if !has_device(base.document()) {
+        } else if !options::has_fencer(base) {
             "there is no fence device".to_string()
         } else if !self.is_quorate() {
             NotFencedReason::NoQuorum.to_string()

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use super::super::device::{self, Device};
 use super::topology::levels;
 use crate::Manager;
+use crate::config::options;
 
 /// Returns the nodes that a device's own parameters name; `None` if only its agent knows them.
 fn listed(device: &Device) -> Option<Vec<&str>> {
@@ -52,8 +53,8 @@ impl Manager {
         let devices = device::devices(&cib, &named, now);
         let disabled = device::disabled(&shared.base);
         let mut warnings = Vec::new();
-        // The absence of all devices has its own warning.
-        if devices.is_empty() {
+        // The absence of all devices has its own warning, and so has that of a watchdog.
+        if devices.is_empty() || options::watchdog(&shared.base).is_some() {
             return warnings;
         }
         for (_, name) in nodes().filter(|(_, name)| !name.is_empty()) {

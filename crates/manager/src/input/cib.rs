@@ -8,14 +8,14 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
-use ringwright_cib::options::unsupported;
-use ringwright_cib::primitive::{agent, base_id, has_device, meta, primitives};
+use ringwright_cib::options::{old_name, unsupported};
+use ringwright_cib::primitive::{agent, base_id, meta, primitives};
 use ringwright_cib::{
     Attrs, Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource, Text,
 };
 
 use crate::config::intent::expires;
-use crate::config::options::{fences, has_leases};
+use crate::config::options::{fences, has_fencer, has_leases, watchdog};
 use crate::config::stored_cib::StoredCib;
 use crate::resource::Agent;
 use crate::shared::status::Presence;
@@ -114,7 +114,24 @@ pub(crate) fn placement_input(
 /// Removes unsupported options, and disables fencing if there is no fence device.
 fn set_options(base: &StoredCib, cib: &mut Cib) {
     cib.attrs.remove("have-watchdog");
-    let unfenced = fences(base) && !has_device(cib);
+    if watchdog(base).is_some() {
+        cib.attrs.set("have-watchdog", "true");
+    }
+    let unfenced = fences(base) && !has_fencer(base);
+    // The scheduler decides like Pacemaker 2.1.5, which only knows the old names.
+    let renamed: BTreeSet<_> = base
+        .document()
+        .crm_config
+        .iter()
+        .flat_map(|set| &set.pairs)
+        .filter_map(|pair| old_name(pair.get("name")?))
+        .collect();
+    drop_pairs(&mut cib.crm_config, |name, _| renamed.contains(name));
+    for pair in cib.crm_config.iter_mut().flat_map(|set| &mut set.pairs) {
+        if let Some(old) = pair.get("name").and_then(old_name) {
+            pair.set("name", old);
+        }
+    }
     drop_pairs(&mut cib.crm_config, |name, value| {
         let written = name == "have-watchdog" || unfenced && name == "stonith-enabled";
         written || unsupported(name, value).is_some()
@@ -251,7 +268,7 @@ fn mark_released(state: &mut NodeState, leased: &BTreeMap<String, Agent>) {
 
 /// Returns true if nodes that were never seen should be fenced.
 fn startup_fencing(base: &StoredCib) -> bool {
-    fences(base) && has_device(base.document()) && base.setting("startup-fencing").is_on()
+    fences(base) && has_fencer(base) && base.setting("startup-fencing").is_on()
 }
 
 /// Adds nodes that are configured but unknown. They only vote, or belong to another cluster: they run nothing and are

@@ -261,9 +261,14 @@ impl Leases {
         evidence.map(|(_, at)| at)
     }
 
+    /// Returns a time after which an absent node has had no evidence.
+    pub(crate) fn silent_since(&self, node: NodeId) -> Instant {
+        self.silent.get(&node).copied().unwrap_or(self.start)
+    }
+
     /// Returns when a node's leases have certainly expired.
     fn free(&self, node: NodeId, others: OtherLeases) -> Instant {
-        let silent = self.silent.get(&node).copied().unwrap_or(self.start);
+        let silent = self.silent_since(node);
         let is_known = self.known.contains(&node);
         let unknown = if is_known {
             Duration::ZERO

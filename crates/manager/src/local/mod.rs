@@ -1,5 +1,6 @@
 //! Actions on this node's resources, one at a time per resource, and their recurring operations.
 
+pub(crate) mod delay;
 pub(crate) mod instances;
 pub(crate) mod own;
 pub(crate) mod pause;
@@ -12,6 +13,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use self::delay::Delays;
 use self::instances::Instances;
 use self::pause::Streaks;
 use crate::Instant;
@@ -65,6 +67,7 @@ impl Job {
             changed,
             took_ms: 0,
             reason: String::new(),
+            log: Vec::new(),
             digests: self.digests.clone(),
         }
     }
@@ -139,6 +142,7 @@ pub(crate) struct Local {
     last: BTreeMap<String, Job>,
     instances: Instances,
     streaks: Streaks,
+    delays: Delays,
     /// When the first job that waits for a certain time may start.
     gate_at: Option<Instant>,
 }
@@ -176,10 +180,35 @@ impl Local {
         self.streaks = Streaks::default();
     }
 
-    /// Returns when a start may begin after consecutive failures.
+    /// Returns when a job may begin: after its delay, and a start after the pause that follows consecutive failures.
     fn pauses_until(&self, now: Instant, job: &Job) -> Option<Instant> {
-        let until = self.streaks.pauses_until(&job.action.resource)?;
-        (job.action.operation == Operation::Start && until > now).then_some(until)
+        let pause = self.streaks.pauses_until(&job.action.resource);
+        let pause = pause.filter(|_| job.action.operation == Operation::Start);
+        pause
+            .max(self.delays.due(&job.action))
+            .filter(|until| *until > now)
+    }
+
+    /// Delays a job that is about to be queued. A recurring operation counts as begun at once, so that it holds up no plan: its end is
+    /// returned instead, with the expected result.
+    pub(crate) fn delay(&mut self, now: Instant, job: &Job, delay: Duration) -> Option<Ended> {
+        if job.action.interval.is_zero() {
+            self.delays.begin(now, &job.action, delay);
+            return None;
+        }
+        if delay.is_zero() {
+            return None;
+        }
+        let outcome = Outcome::done(job.expected.into());
+        self.watches.remove(&job.key());
+        self.watch(now, job, &outcome);
+        self.watches.get_mut(&job.key())?.due = now + delay;
+        Some(Ended {
+            attempt: self.next_attempt(),
+            job: job.clone(),
+            outcome,
+            quiet: false,
+        })
     }
 
     /// Returns when another repetition may start; `None` if it may now.
@@ -262,6 +291,7 @@ impl Local {
 
     fn run(&mut self, now: Instant, mut job: Job) -> ExecutorRequest {
         job.action.attempt = self.next_attempt();
+        self.delays.end(&job.action);
         let begun = ExecutorRequest::Act(job.action.clone());
         let running = Running {
             since: now,
@@ -484,196 +514,4 @@ fn key_name(key: &Key) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::resource::Agent;
-
-    fn job(operation: Operation, interval: u64) -> Job {
-        Job {
-            step: Some((1, 1)),
-            action: Action {
-                attempt: AttemptId(0),
-                resource: "ClusterIP".into(),
-                agent: Agent::ocf("heartbeat", "IPaddr2"),
-                operation,
-                interval: Duration::from_secs(interval),
-                timeout: Duration::from_secs(20),
-                parameters: BTreeMap::new(),
-                meta: BTreeMap::new(),
-                lease: None,
-            },
-            expected: 0,
-            digests: BTreeMap::new(),
-            leased: false,
-        }
-    }
-
-    fn at(s: u64) -> Instant {
-        Instant::ZERO + Duration::from_secs(s)
-    }
-
-    fn open(_: &Job) -> Gate {
-        Gate::Open { lease: None }
-    }
-
-    /// Formats started actions as `+operation` and cancelled ones as `-attempt`.
-    fn names(list: Vec<ExecutorRequest>) -> Vec<String> {
-        let name = |it| match it {
-            ExecutorRequest::Act(action) => alloc::format!("+{}", action.operation),
-            ExecutorRequest::Cancel(attempt) => alloc::format!("-{}", attempt.0),
-            ExecutorRequest::Drop((_, step)) => alloc::format!("#{step}"),
-        };
-        list.into_iter().map(name).collect()
-    }
-
-    fn ok() -> Outcome {
-        Outcome::done(ExitCode::Ok)
-    }
-
-    #[test]
-    fn stop_uses_agent_and_parameters_of_start() {
-        let mut local = Local::default();
-        let with = |operation, pidfile: &str, agent| {
-            let mut job = job(operation, 0);
-            job.action.agent = Agent::ocf("heartbeat", agent);
-            job.action.parameters = [("pidfile".into(), pidfile.into())].into();
-            job
-        };
-        let stop = with(Operation::Stop, "new", "Dummy").action;
-        assert_eq!(local.with_started_agent(&stop), stop, "nothing was started");
-        local.push(with(Operation::Start, "old", "anything"));
-        local.begin(at(0), open);
-        local.done(at(1), AttemptId(1), ok());
-        let old = with(Operation::Stop, "old", "anything").action;
-        assert_eq!(local.with_started_agent(&stop), old);
-    }
-
-    #[test]
-    fn actions_on_a_resource_are_serialised() {
-        let mut local = Local::default();
-        local.push(job(Operation::Start, 0));
-        local.push(job(Operation::Monitor, 30));
-        assert_eq!(names(local.begin(at(0), open)), ["+start"]);
-        assert_eq!(names(local.begin(at(0), open)), Vec::<String>::new());
-        assert!(local.done(at(1), AttemptId(1), ok()).is_some());
-        assert_eq!(names(local.begin(at(1), open)), ["+monitor"]);
-        assert!(
-            local.done(at(1), AttemptId(1), ok()).is_none(),
-            "answered already"
-        );
-    }
-
-    #[test]
-    fn unchanged_monitor_results_are_quiet() {
-        let mut local = Local::default();
-        local.push(job(Operation::Monitor, 30));
-        local.begin(at(0), open);
-        assert!(!local.done(at(0), AttemptId(1), ok()).unwrap().quiet);
-        assert_eq!(local.poll_timeout(), Some(at(30)));
-        assert_eq!(names(local.begin(at(30), open)), ["+monitor"]);
-        assert!(local.done(at(31), AttemptId(2), ok()).unwrap().quiet);
-        assert_eq!(names(local.begin(at(61), open)), ["+monitor"]);
-        let gone = Outcome::done(ExitCode::NotRunning);
-        assert!(!local.done(at(61), AttemptId(3), gone).unwrap().quiet);
-    }
-
-    #[test]
-    fn stop_cancels_running_monitor() {
-        let mut local = Local::default();
-        local.push(job(Operation::Monitor, 30));
-        local.begin(at(0), open);
-        local.done(at(0), AttemptId(1), ok());
-        local.begin(at(30), open);
-        assert_eq!(names(local.push(job(Operation::Stop, 0))), ["-2"]);
-        assert_eq!(names(local.begin(at(30), open)), ["+stop"]);
-        local.done(at(31), AttemptId(3), ok());
-        assert_eq!(local.poll_timeout(), None);
-        assert!(local.is_idle());
-    }
-
-    #[test]
-    fn silent_executor_is_an_execution_error() {
-        let mut local = Local::default();
-        local.push(job(Operation::Start, 0));
-        local.begin(at(0), open);
-        assert!(local.overdue(at(24)).is_empty());
-        let ended = local.overdue(at(25));
-        assert_eq!(ended[0].outcome.execution, Execution::Error);
-    }
-
-    #[test]
-    fn deadlines_restart_after_a_pause() {
-        let mut local = Local::default();
-        local.push(job(Operation::Start, 0));
-        local.begin(at(0), open);
-        assert!(local.overdue(at(40)).is_empty());
-        assert_eq!(local.poll_timeout(), Some(at(45)));
-        assert!(local.done(at(40), AttemptId(1), ok()).is_some());
-    }
-
-    #[test]
-    fn start_waits_until_the_gate_opens() {
-        let mut local = Local::default();
-        local.push(job(Operation::Start, 0));
-        let lease = Some(Lease {
-            since: at(4),
-            until: at(9),
-            inherited: true,
-        });
-        let gate = |now| {
-            move |_: &Job| {
-                if now < at(5) {
-                    Gate::Until(at(5))
-                } else {
-                    Gate::Open { lease }
-                }
-            }
-        };
-        assert!(local.begin(at(1), gate(at(1))).is_empty());
-        assert_eq!(local.poll_timeout(), Some(at(5)));
-        let begun = local.begin(at(5), gate(at(5)));
-        let [ExecutorRequest::Act(action)] = begun.as_slice() else {
-            panic!("{begun:?}");
-        };
-        assert_eq!(action.lease, lease);
-    }
-
-    fn watch(local: &mut Local, resource: &str) {
-        let mut job = job(Operation::Monitor, 10);
-        job.action.resource = resource.into();
-        local.push(job);
-    }
-
-    #[test]
-    fn repeated_failures_delay_the_next_start() {
-        let mut local = Local::default();
-        local.failed(at(1), "ClusterIP");
-        let (_, pause) = local.failed(at(1), "ClusterIP");
-        local.push(job(Operation::Start, 0));
-        assert!(local.begin(at(1), open).is_empty());
-        assert_eq!(local.poll_timeout(), Some(at(1) + pause));
-        assert_eq!(names(local.begin(at(1) + pause, open)), ["+start"]);
-        local.forgive();
-        assert_eq!(local.failed(at(2), "ClusterIP"), (1, Duration::ZERO));
-    }
-
-    #[test]
-    fn due_monitors_are_spread() {
-        let mut local = Local::new(2);
-        for resource in ["a", "b", "c", "d", "e"] {
-            watch(&mut local, resource);
-        }
-        // Transition steps start at once, since a transition has its own limits.
-        assert_eq!(local.begin(at(0), open).len(), 5);
-        for attempt in 1..=5 {
-            local.done(at(0), AttemptId(attempt), ok());
-        }
-        assert_eq!(local.begin(at(10), open).len(), 2);
-        assert_eq!(local.begin(at(10), open).len(), 0);
-        // Abandoning a plan doesn't drop any repetitions.
-        local.drop_waiting();
-        assert_eq!(local.begin(at(11), open).len(), 2);
-        local.done(at(11), AttemptId(8), ok());
-        assert_eq!(local.begin(at(11), open).len(), 1);
-    }
-}
+mod tests;

@@ -5,6 +5,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use ringwright_cib::primitive::base_id;
+
 use super::{Ended, Job};
 use crate::input::maintenance::LEASE_EXPIRED;
 use crate::io::{Event, Output};
@@ -37,6 +39,7 @@ impl Manager {
             outcome,
             quiet,
         } = ended;
+        self.note_service(&job, &outcome);
         if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
             if self.suspended.contains(&job.action.resource) {
                 return;
@@ -61,6 +64,9 @@ impl Manager {
         let mut record = job.record(self.calls, self.unix());
         record.transition = self.local.origin(&job);
         record.set(&outcome);
+        if let Some(restart) = &outcome.restart_parameters {
+            record.allow_reload(&job.action.parameters, restart);
+        }
         let done = Done {
             resource: job.action.resource.clone(),
             agent: job.action.agent.clone(),
@@ -286,6 +292,28 @@ impl Manager {
                 quiet: false,
             }),
             None => self.lapse(resource, reason),
+        }
+    }
+
+    /// Reports a failure of a resource's instances here, as their monitors would.
+    pub(crate) fn fail_on_request(&mut self, resource: &str) {
+        let instances = self
+            .own
+            .holdings()
+            .filter(|id| base_id(id) == base_id(resource));
+        let monitor = |id| {
+            self.local
+                .recurring_of(id)
+                .or_else(|| self.local.last_action_as(id, Operation::Monitor))
+        };
+        for job in instances.filter_map(monitor).collect::<Vec<_>>() {
+            self.on_ended(Ended {
+                attempt: AttemptId(0),
+                job,
+                outcome: Outcome::done(ExitCode::Error)
+                    .because("`crm_resource --fail` has declared it failed"),
+                quiet: false,
+            });
         }
     }
 

@@ -218,6 +218,12 @@ impl Manager {
                     return;
                 }
             }
+            Change::Fail { resource, node } => {
+                if *node == self.own.name {
+                    self.fail_on_request(resource);
+                }
+                return;
+            }
             Change::ConfirmFenced { node } => {
                 if let Some(node) = self.shared.node_of(node) {
                     self.on_confirmed(from, node);

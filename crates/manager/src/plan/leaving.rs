@@ -13,8 +13,6 @@ use crate::shared::report::Report;
 use crate::sync::message::Message;
 use crate::{Instant, Manager, fencing};
 
-/// Maximum time a leaving node waits for its resources to stop: Pacemaker's `shutdown-escalation`.
-const ESCALATION: Duration = Duration::from_mins(20);
 /// A leaving node that isn't asked to stop anything for this long may leave with resources still running.
 const LEFT: Duration = Duration::from_secs(2);
 /// Maximum time a leaving node that holds nothing waits for its resources to start elsewhere.
@@ -33,10 +31,15 @@ pub(crate) struct Leaving {
 }
 
 impl Manager {
+    /// Returns the maximum time that a leaving node waits for its resources to stop.
+    fn escalation(&self) -> Duration {
+        self.shared.base.setting("shutdown-escalation").period()
+    }
+
     /// Returns when [`Manager::can_leave`] may change by itself.
     pub(crate) fn leaving_timeout(&self) -> Option<Instant> {
         let since = self.leaving.as_ref()?.since;
-        let ends = [since + LEFT, since + HANDOVER, since + ESCALATION];
+        let ends = [since + LEFT, since + HANDOVER, since + self.escalation()];
         ends.into_iter().find(|end| *end > self.now)
     }
 
@@ -87,7 +90,7 @@ impl Manager {
             && self.planning.transition.is_none()
             && waited >= LEFT
             && !fencing::is_stuck(&self.shared, self.me);
-        let idle = done && self.local.is_idle() && (!holds || is_left);
+        let idle = done && self.local.is_idle() && (!holds || is_left) && !self.watchdog.is_armed();
         // Without quorum there is no plan, so unmanaged resources stay as they are.
         let is_stranded = !self.is_quorate()
             && waited >= LEFT
@@ -98,7 +101,7 @@ impl Manager {
             && waited >= HANDOVER
             && self.local.is_idle()
             && self.own.holdings().all(|id| self.leases.is_held(id));
-        idle || is_stranded || is_unheard || waited >= ESCALATION
+        idle || is_stranded || is_unheard || waited >= self.escalation()
     }
 
     fn has_announced_leave(&self) -> bool {

@@ -11,6 +11,7 @@ use crate::fencing::{self, FenceReport, NotFenced};
 use crate::graph::{Limits, Step, Transition, Work};
 use crate::io::{AbandonReason, Event, Output};
 use crate::lease::{OtherLeases, wait_of};
+use crate::local::delay::delay;
 use crate::local::pause::PAUSE_MAX;
 use crate::local::{ExecutorRequest, GRACE, Gate, Job};
 use crate::resource::{Lease, Operation};
@@ -89,6 +90,8 @@ impl Manager {
             }
             Message::Proceed => self.on_proceed(),
             Message::Ticket(ticket) => self.tickets.on_ticket(from, ticket),
+            Message::Watchdog(promise) => self.on_watchdog(from, promise),
+            Message::Reset { target } => self.on_reset_request(target),
             Message::Hello(_) | Message::Snapshot { .. } => {}
         }
     }
@@ -234,6 +237,7 @@ impl Manager {
         while self.advance() {}
         self.begin_local();
         self.renew();
+        self.update_watchdog();
         self.replace_ticket();
         self.try_again();
     }
@@ -425,6 +429,11 @@ impl Manager {
                         // Whatever the outcome, the resource no longer counts as held.
                         self.leases.release(&action.resource);
                     }
+                    if let Some(ended) =
+                        self.local.delay(self.now, &job, delay(action, self.unix()))
+                    {
+                        return self.on_ended(ended);
+                    }
                     let ended = self.local.push(job);
                     self.emit(ended);
                 }
@@ -511,10 +520,15 @@ impl Manager {
                 continue;
             };
             self.planning.reported_waits.remove(&action.resource);
+            self.guard_service(action);
             if let Some(lease) = action.lease {
                 self.suspended.remove(&action.resource);
                 self.leases.begin(&action.resource, lease.until);
             }
+        }
+        if !begun.is_empty() {
+            // The executor hears of a service before its agent runs.
+            self.update_watchdog();
         }
         let answered = begun.iter().filter_map(|it| match it {
             ExecutorRequest::Act(action) => Some((action.attempt, fencing::answer(action)?)),
@@ -576,7 +590,7 @@ impl Manager {
         let Some(lease) = self.hold_lease().filter(|_| acquires && job.leased) else {
             // The plan takes a node without a manager for one that runs nothing.
             let may_double = acquires || job.action.operation == Operation::Promote;
-            if may_double && self.ring.newcomers.are_awaited() {
+            if may_double && (self.ring.newcomers.are_awaited() || !self.may_start_service(job)) {
                 return Gate::Shut;
             }
             return Gate::Open { lease: None };
@@ -665,7 +679,9 @@ impl Manager {
     /// Returns how long a step may take before it is declared overdue.
     pub(crate) fn time_limit(&self, step: &Step) -> Duration {
         let own = match &step.work {
-            Work::Agent { action, .. } => action.timeout + PAUSE_MAX,
+            Work::Agent { action, .. } => {
+                action.timeout + PAUSE_MAX + delay(action, self.shared.now)
+            }
             Work::Fence { plan, .. } => plan.time_limit(),
             _ => Duration::ZERO,
         };

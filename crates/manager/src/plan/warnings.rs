@@ -29,6 +29,7 @@ impl Manager {
         warnings.extend(self.storing_warning());
         if options::fences(&self.shared.base) {
             warnings.extend(self.unserved_nodes());
+            warnings.extend(self.watchdog_warnings());
             warnings.extend(self.fencing.notes.warnings(&self.shared));
             warnings.extend(self.shared.fatal_stops.warning());
         }

@@ -1,6 +1,9 @@
 //! Leases on resources and the results of renewing them.
 
+use alloc::collections::BTreeSet;
+use alloc::string::String;
 use core::fmt;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +29,29 @@ impl<T> Lease<T> {
             since: clock(self.since),
             until: clock(self.until),
             inherited: self.inherited,
+        }
+    }
+}
+
+/// The time for which a host that runs services may feed its watchdog, by a clock `T`. It must outlast the node's process: the next one
+/// goes on with it, and passes `promise` and `services` to [`Settings::with_watchdog_lease`](crate::Settings::with_watchdog_lease).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WatchdogLease<T = Instant> {
+    /// The watchdog must not be fed after this time, nor opened or disarmed. It may be in the past.
+    pub until: T,
+    /// The time from the last evidence of quorum after which the other members take the host for reset.
+    pub promise: Duration,
+    /// The resources that may run on the host.
+    pub services: BTreeSet<String>,
+}
+
+impl<T> WatchdogLease<T> {
+    /// Converts the lease to another clock.
+    pub fn map<U>(self, clock: impl FnOnce(T) -> U) -> WatchdogLease<U> {
+        WatchdogLease {
+            until: clock(self.until),
+            promise: self.promise,
+            services: self.services,
         }
     }
 }

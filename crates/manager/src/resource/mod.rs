@@ -12,7 +12,7 @@ mod ticket;
 
 pub use action::{Action, AttemptId, Operation, UnknownOperation};
 pub use fencing::{FenceOperation, Fencing};
-pub use lease::{Lease, Renewal};
-pub use outcome::{Execution, ExitCode, OUTPUT_MAX, Outcome, REASON_MAX};
+pub use lease::{Lease, Renewal, WatchdogLease};
+pub use outcome::{Execution, ExitCode, LOG_LINES_MAX, OUTPUT_MAX, Outcome, REASON_MAX, one_line};
 pub use ringwright_cib::agent::{Agent, AgentError, Class};
 pub use ticket::Ticket;

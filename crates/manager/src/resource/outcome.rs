@@ -1,6 +1,7 @@
 //! Results of actions.
 
 use alloc::string::String;
+use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
@@ -11,6 +12,9 @@ pub const OUTPUT_MAX: usize = 64 * 1024;
 
 /// Maximum length of a reason, in bytes.
 pub const REASON_MAX: usize = 512;
+
+/// Maximum number of an agent's log lines in an outcome.
+pub const LOG_LINES_MAX: usize = 5;
 
 /// Exit code of an agent (OCF resource agent API 1.1, "Exit codes"; 190 and 191 are Pacemaker's).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -165,6 +169,11 @@ pub struct Outcome {
     pub reason: String,
     /// The agent's standard output, truncated to [`OUTPUT_MAX`] bytes.
     pub output: String,
+    /// The last [`LOG_LINES_MAX`] lines that the agent has logged, oldest first, each like a reason. `status` shows those of a failure.
+    pub log: Vec<String>,
+    /// The parameters whose change needs a restart, if [`Operation::ReloadAgent`](super::Operation) applies all others. `None` if the agent
+    /// can't reload.
+    pub restart_parameters: Option<Vec<String>>,
     /// Time taken.
     pub took: Duration,
 }
@@ -178,6 +187,8 @@ impl Outcome {
             code,
             reason: String::new(),
             output: String::new(),
+            log: Vec::new(),
+            restart_parameters: None,
             took: Duration::ZERO,
         }
     }
@@ -207,11 +218,17 @@ impl Outcome {
     /// Sets the reason, cut to one line of [`REASON_MAX`] bytes, without colours and control characters.
     #[must_use]
     pub fn because(mut self, reason: &str) -> Self {
-        let plain = strip_control(reason);
-        let line = plain.trim().lines().next().unwrap_or_default();
-        self.reason = String::from(&line[..line.floor_char_boundary(REASON_MAX)]);
+        self.reason = one_line(reason);
         self
     }
+}
+
+/// Returns the first line of a text, cut to [`REASON_MAX`] bytes, without colours and control characters.
+#[must_use]
+pub fn one_line(text: &str) -> String {
+    let plain = strip_control(text);
+    let line = plain.trim().lines().next().unwrap_or_default();
+    String::from(&line[..line.floor_char_boundary(REASON_MAX)])
 }
 
 /// Removes terminal escapes and control characters, which XML can't contain.

@@ -42,6 +42,13 @@ pub enum Change {
         /// The value; `None` removes the attribute.
         value: Option<String>,
     },
+    /// Treat a running resource as if its monitor had failed.
+    Fail {
+        /// The resource.
+        resource: String,
+        /// The name of the node on which it runs.
+        node: String,
+    },
     /// Confirm that a node outside the membership is off.
     ConfirmFenced {
         /// The node's name.

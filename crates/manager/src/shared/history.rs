@@ -8,15 +8,20 @@ use alloc::vec::Vec;
 use core::cell::OnceCell;
 
 use ringwright_cib::{HistoryEntry, HistoryResource, shared_text};
+use ringwright_placement::digest;
 use serde::{Deserialize, Serialize};
 
-use crate::resource::{Agent, ExitCode, Operation, Outcome};
+use crate::resource::{Agent, ExitCode, LOG_LINES_MAX, Operation, Outcome, one_line};
 
 /// Written where Pacemaker has the id of the controller that made a transition: here, all members make it.
 pub(crate) const CONTROLLER: &str = "72696e67-7772-6967-6874-000000000000";
 
 /// Key of the digest of all parameters in [`Record::digests`].
 pub(crate) const DIGEST: &str = "op-digest";
+
+/// Keys of the parameters that can't be reloaded, and of their digest.
+const FORCE_RESTART: &str = "op-force-restart";
+const RESTART_DIGEST: &str = "op-restart-digest";
 
 /// The outcome of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,6 +46,8 @@ pub struct Record {
     pub took_ms: u32,
     /// The reason, in one line.
     pub reason: String,
+    /// The last lines that the agent logged, if the operation failed.
+    pub log: Vec<String>,
     /// Digests of the parameters used: attributes of `lrm_rsc_op` such as `op-digest`.
     pub digests: BTreeMap<String, String>,
 }
@@ -56,6 +63,29 @@ impl Record {
         if self.operation == Operation::Stop && outcome.code == ExitCode::NotRunning {
             self.code = 0;
         }
+        // A probe that finds a resource running has not failed in a way that a log would explain.
+        if self.failed() && !outcome.runs() {
+            self.log = outcome
+                .log
+                .iter()
+                .take(LOG_LINES_MAX)
+                .map(|line| one_line(line))
+                .collect();
+        }
+    }
+
+    /// Notes which parameters a change must leave alone, so that the scheduler plans a reload and not a restart.
+    pub(crate) fn allow_reload(
+        &mut self,
+        parameters: &BTreeMap<String, String>,
+        restart: &[String],
+    ) {
+        let kept = parameters.iter().filter(|(name, _)| restart.contains(name));
+        let kept = kept.map(|(name, value)| (name.as_str().into(), value.as_str().into()));
+        self.digests
+            .insert(FORCE_RESTART.into(), format!(" {} ", restart.join(" ")));
+        self.digests
+            .insert(RESTART_DIGEST.into(), digest(&kept.collect()));
     }
 
     /// Returns true if the agent itself tried to stop the resource and failed or timed out. An agent that is missing, lacks
@@ -110,8 +140,8 @@ impl Record {
             let value = Some(value.as_str().into());
             match name.as_str() {
                 DIGEST => entry.digest = value,
-                "op-restart-digest" => entry.rare_mut().restart_digest = value,
-                "op-force-restart" => entry.rare_mut().force_restart = value,
+                RESTART_DIGEST => entry.rare_mut().restart_digest = value,
+                FORCE_RESTART => entry.rare_mut().force_restart = value,
                 "migrate_source" => entry.rare_mut().migrate_source = value,
                 "migrate_target" => entry.rare_mut().migrate_target = value,
                 _ => entry.extra.set(name, value.as_deref().unwrap_or("")),
@@ -174,11 +204,22 @@ impl History {
     }
 
     /// Stores an outcome where a CIB has it. A failure is kept beside the last success. Notifications change nothing, and aren't kept.
-    pub(crate) fn keep(&mut self, record: Record) {
-        if record.operation == Operation::Notify {
-            return;
-        }
+    pub(crate) fn keep(&mut self, mut record: Record) {
         let failed = record.failed();
+        match record.operation {
+            Operation::Notify => return,
+            // The scheduler knows no reloads. A failed one shows that the resource is unwell.
+            Operation::ReloadAgent if failed => record.operation = Operation::Monitor,
+            Operation::ReloadAgent => {
+                // The scheduler compares the parameters of every record, also of an old probe that found the resource running.
+                let records = self.records_mut().values_mut();
+                for last in records.filter(|it| it.interval_ms == 0) {
+                    last.digests.extend(record.digests.clone());
+                }
+                return;
+            }
+            _ => {}
+        }
         if matches!(
             record.operation,
             Operation::MigrateTo | Operation::MigrateFrom
@@ -313,6 +354,7 @@ pub(crate) mod tests {
             changed: 0,
             took_ms: 0,
             reason: String::new(),
+            log: Vec::new(),
             digests: BTreeMap::new(),
         }
     }

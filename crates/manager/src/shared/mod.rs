@@ -378,7 +378,7 @@ impl SharedState {
                 stuck.filter(|(id, history)| self.ran.contains(base_id(id)) && refuses(history));
             let stuck: Vec<_> = stuck.map(|(id, _)| id.as_str()).collect();
             self.fatal_stops.count(&status.name, &stuck, self.now);
-            status.presence = Presence::Fenced;
+            (status.presence, status.is_resetting) = (Presence::Fenced, false);
             status.resources.clear();
             status.attributes.clear();
         }
@@ -413,6 +413,14 @@ impl SharedState {
             Change::Attribute { node, name, value } => {
                 self.set_attribute(node, name, value.as_deref())?;
                 self.bump_num_updates();
+            }
+            Change::Fail { resource, node } => {
+                let status = &self.nodes[&self.known(node)?];
+                if !status.holdings().any(|id| base_id(id) == base_id(resource)) {
+                    return Err(ChangeError::Refused(alloc::vec![alloc::format!(
+                        "{resource} does not run on {node}"
+                    )]));
+                }
             }
             Change::ConfirmFenced { node } => {
                 let id = self.known(node)?;

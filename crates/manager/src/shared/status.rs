@@ -3,6 +3,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
+use core::time::Duration;
 
 use ringwright_cib::{Attrs, NodeState, NvSet};
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,10 @@ pub struct NodeStatus {
     pub feature: u32,
     /// Membership status.
     pub presence: Presence,
+    /// The time after its last evidence of quorum by which its watchdog has reset it, unless it runs no service by then.
+    pub watchdog: Option<Duration>,
+    /// It was asked to reset itself by its watchdog.
+    pub is_resetting: bool,
     /// Attributes that last until the node leaves: `fail-count-ClusterIP#monitor_30000`, `shutdown`.
     pub attributes: BTreeMap<String, String>,
     /// History of each resource.
@@ -53,6 +58,8 @@ impl NodeStatus {
             name: name.to_string(),
             feature,
             presence: Presence::Member,
+            watchdog: None,
+            is_resetting: false,
             attributes: BTreeMap::new(),
             resources: BTreeMap::new(),
             before: BTreeMap::new(),

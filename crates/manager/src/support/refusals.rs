@@ -8,13 +8,13 @@ use alloc::vec::Vec;
 
 use ringwright_cib::check::{self, loops};
 use ringwright_cib::options::{LEASE, OptionError, check_option};
-use ringwright_cib::primitive::{agent, has_device, meta, primitives, value};
+use ringwright_cib::primitive::{agent, meta, needs_fencing, primitives, value};
 use ringwright_cib::value::parse_score;
 use ringwright_cib::{Cib, Constraint, NvSet, Primitive, Resource};
 
 use super::constraints;
 use crate::config::intent::{expires, is_wanted};
-use crate::config::options::fences;
+use crate::config::options::{fences, has_fencer, stops_without_quorum};
 use crate::config::stored_cib::StoredCib;
 use crate::resource::{Agent, Class};
 
@@ -29,7 +29,7 @@ pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
         .map(|id| (id.to_string(), "bundles are not supported".to_string()))
         .collect();
     unrunnable.extend(cib.resources.iter().filter_map(cloned_address(cib)));
-    let unfenced = fences(base) && !has_device(cib);
+    let unfenced = fences(base) && !has_fencer(base);
     for (primitive, meta_sets) in primitives(cib) {
         let why = match agent(cib, primitive) {
             Err(error) => Some(error.to_string()),
@@ -38,7 +38,7 @@ pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
                 (stays && !expires(base, primitive, &agent, &meta_sets)).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
-                         one, or set stonith-enabled=false to go without"
+                         one, let watchdogs fence with stonith-watchdog-timeout, or set stonith-enabled=false to go without"
                     )
                 })
             }),
@@ -70,10 +70,6 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
     }
 }
 
-fn needs_fencing(meta_sets: &[&[NvSet]]) -> bool {
-    !matches!(meta(meta_sets, "requires"), Some("nothing" | "quorum"))
-}
-
 /// Returns the reason why no node can run a resource with this agent and these meta-attributes.
 fn cannot_run(agent: &Agent, meta_sets: &[&[NvSet]]) -> Option<String> {
     let is_remote = agent.class == Class::Ocf && agent.provider == "pacemaker";
@@ -82,7 +78,7 @@ fn cannot_run(agent: &Agent, meta_sets: &[&[NvSet]]) -> Option<String> {
     } else if meta(meta_sets, "remote-node").is_some() {
         "guest nodes (remote-node) are not supported"
     } else if agent.is_device() && agent.kind == "fence_watchdog" {
-        "watchdogs are not supported: only fence devices fence a node"
+        "fence_watchdog is not needed: stonith-watchdog-timeout lets every node with a watchdog fence itself"
     } else if meta(meta_sets, "provides") == Some("unfencing")
         || meta(meta_sets, "requires") == Some("unfencing")
     {
@@ -121,7 +117,11 @@ pub(crate) fn refusals(base: &StoredCib) -> Vec<String> {
             _ => None,
         });
     reasons.extend(tickets.map(|id| format!("{id}: tickets are not supported")));
-    if !has_device(cib) {
+    if !base.setting("stonith-watchdog-timeout").time().is_zero() && !stops_without_quorum(base) {
+        let why = "watchdogs reset every host that keeps its services without quorum, so they need no-quorum-policy=stop";
+        reasons.push(format!("stonith-watchdog-timeout: {why}"));
+    }
+    if !has_fencer(base) {
         reasons.extend(primitives(cib).iter().flat_map(|(primitive, _)| {
             let ops = primitive.operations.iter().filter(|op| {
                 op.attrs.get("on-fail") == Some("fence")
@@ -183,6 +183,11 @@ pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
     warnings.extend(loops(cib));
     warnings.extend(constraints::ineffective(cib));
     warnings.extend(check::unknown_meta(cib));
+    warnings.extend(check::without_effect(cib));
+    warnings.extend(check::missing_notifications(
+        cib,
+        Agent::needs_notifications,
+    ));
     warnings
 }
 

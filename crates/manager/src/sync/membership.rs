@@ -142,9 +142,17 @@ impl Manager {
         }
         let base = &self.shared.base;
         let until = if self.ring.last_quorate == 0 {
-            Some(self.clock.started + START.max(self.fencing.late))
+            let wait = if self.watchdog.is_armed() {
+                self.fencing.late / 2
+            } else {
+                START.max(self.fencing.late)
+            };
+            Some(self.clock.started + wait)
         } else {
-            let is_fenced = options::fences(base) && primitive::has_device(base.document());
+            // A watchdog leaves no time to spare.
+            let is_fenced = options::fences(base)
+                && primitive::has_device(base.document())
+                && !self.watchdog.is_armed();
             is_fenced.then(|| self.ring.since + self.fencing.late / 2)
         };
         until.filter(|until| self.now < *until)
@@ -161,6 +169,7 @@ impl Manager {
             self.lease_length.conditions = ring.conditions();
             if self.leases.evidence_of(self.ring.id).is_some() {
                 self.adapt_lease_length(visits);
+                self.loosen_promise(visits);
             }
         }
         if self.local.waits() {
@@ -171,6 +180,7 @@ impl Manager {
                 self.poll_fencing();
             }
             self.renew();
+            self.update_watchdog();
         }
     }
 
@@ -621,7 +631,10 @@ impl Manager {
         let nodes = &self.shared.nodes;
         let was_fenced = |node: &NodeId| {
             let status = nodes.get(node);
-            status.is_some_and(|status| status.presence == Presence::Fenced)
+            // A host that stops its services in time isn't reset by its watchdog.
+            status.is_some_and(|status| {
+                status.presence == Presence::Fenced && status.watchdog.is_none()
+            })
         };
         let (back, restarted): (Vec<_>, Vec<_>) = view
             .hellos
@@ -634,6 +647,10 @@ impl Manager {
             self.fencing.notes.survivors.remove(node);
         }
         self.note_restarted(&restarted);
+        self.note_resets(
+            &restarted,
+            view.id.members.first().copied().unwrap_or(self.me),
+        );
         self.fencing.notes.survivors.extend(&found);
         found
     }

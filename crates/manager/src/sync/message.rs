@@ -15,7 +15,7 @@ use crate::shared::status::NodeStatus;
 use crate::{NodeId, RingId, codec};
 
 /// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 1;
+pub const FEATURE: u32 = 2;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -137,6 +137,12 @@ pub(crate) enum Message {
     Proceed,
     /// The ticket that revokes the sender's leases from now on, if any.
     Ticket(Option<Ticket>),
+    /// The time by which the sender's watchdog resets it from now on, if any.
+    Watchdog(Option<Duration>),
+    /// No device fences this online node: it is to stop feeding its watchdog.
+    Reset {
+        target: NodeId,
+    },
 }
 
 impl Message {

@@ -46,8 +46,11 @@ impl Cluster<'_> {
             }
         }
         if let Some(dc) = dc_down {
-            for s in shutdowns {
-                self.order_actions(s, dc, OrderFlags::OPTIONAL);
+            // A shutdown may itself wait for the coordinator's fencing.
+            if self.actions[dc].is("do_shutdown") {
+                for s in shutdowns {
+                    self.order_actions(s, dc, OrderFlags::OPTIONAL);
+                }
             }
             if self.config.concurrent_fencing {
                 for f in fences {

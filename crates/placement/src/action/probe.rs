@@ -95,31 +95,43 @@ impl Cluster<'_> {
         {
             return false;
         }
-        if mode == Discovery::Never {
-            return false;
-        }
-        !self.is_guest(node) || self.guest_may_be_probed(rsc, node)
+        mode != Discovery::Never
     }
 
-    /// Returns false for a guest that is down or about to be stopped: it needs no probe.
-    fn guest_may_be_probed(&self, rsc: RscId, node: NodeId) -> bool {
-        let Some(container) = self.nodes[node]
-            .remote_rsc
-            .and_then(|r| self.rscs[r].container)
-        else {
-            return true;
-        };
-        if self.rscs[container].role == Role::Stopped {
+    /// Returns true for a guest that is down or about to be stopped. It needs no probe: the resource waits until it is known to be down.
+    fn await_guest(&mut self, rsc: RscId, node: NodeId) -> bool {
+        let n = &self.nodes[node];
+        let Some(container) = n.remote_rsc.and_then(|r| self.rscs[r].container) else {
             return false;
-        }
-        let stops = self.first_action(container, "stop", None);
-        let required = stops.is_some_and(|s| !self.actions[s].optional);
-        let _ = rsc;
-        !required
+        };
+        let guest = &self.rscs[container];
+        let moves = guest
+            .assigned
+            .is_some_and(|to| !guest.running_on.contains(&to));
+        let awaited = if guest.role == Role::Stopped {
+            if guest.assigned.is_none_or(|to| guest.known_on.contains(to)) {
+                return true;
+            }
+            "monitor"
+        } else if n.remote_requires_reset
+            || guest.failed
+            || guest.next_role == Role::Stopped
+            || moves
+        {
+            "stop"
+        } else {
+            return false;
+        };
+        self.order(
+            Endpoint::task(container, awaited.into()),
+            Endpoint::task(self.uber_parent(rsc), "start".into()),
+            OrderFlags::OPTIONAL,
+        );
+        true
     }
 
     fn probe_primitive(&mut self, rsc: RscId, node: NodeId) -> bool {
-        if !self.needs_probe(rsc, node) {
+        if !self.needs_probe(rsc, node) || self.await_guest(rsc, node) {
             return false;
         }
         let probe = self.rsc_action(rsc, "monitor", 0, Some(node), false);

@@ -124,7 +124,10 @@ impl Cluster<'_> {
                 path.factor.signum()
             };
             let factor = before * fraction(c.score);
-            self.add_preferences(c.dependent, table, path.through(id, factor));
+            // A dependent that can run nowhere takes no node from the others, however strict the first colocation of the chain is.
+            let mut path = path.through(id, factor);
+            path.options.revocable |= !self.rules.chains_weaken_preferences();
+            self.add_preferences(c.dependent, table, path);
         }
     }
 

@@ -8,6 +8,7 @@ use super::notify_vars::NotifyVars;
 use crate::arena::{ActionId, RscId};
 use crate::cib::Text;
 use crate::cib::value::parse_ms;
+use crate::rule::date;
 use crate::state::{Cluster, digest};
 
 /// Instructions for an agent to carry out one action; created if [`Options::instructions`](crate::Options::instructions) is set.
@@ -16,8 +17,9 @@ pub struct Instructions {
     /// The resource's parameters for the node, with rules evaluated.
     pub parameters: BTreeMap<Text, Text>,
     /// Meta attributes by their configured names: those of the operation, and those of the resource that an agent may need.
+    /// `start-delay` is in milliseconds, and `interval-origin` in seconds since 1970.
     pub meta: BTreeMap<Text, Text>,
-    /// The operation's timeout in milliseconds; 20 s unless configured.
+    /// The operation's timeout in milliseconds. Unless configured it is 20 s, and 100 s for a unit, as systemd waits 90 s itself.
     pub timeout_ms: u32,
     /// The digest recorded in the history as `op-digest`.
     pub digest: Text,
@@ -58,7 +60,7 @@ impl Cluster<'_> {
             });
         }
         let spec = self.find_operation(rsc, &a.task, a.interval_ms);
-        let index = spec.map(|s| s.index);
+        let index = spec.as_ref().map(|s| s.index);
         // Like Pacemaker's, a probe uses the timeout of the monitor with the shortest interval.
         let index = index.or_else(|| {
             let probe = a.is("monitor") && a.interval_ms == 0;
@@ -69,14 +71,27 @@ impl Cluster<'_> {
         });
         let mut meta = self.operation_meta(rsc, index, &a.task, a.interval_ms);
         let timeout = meta.remove("timeout").as_deref().and_then(parse_ms);
-        for name in [
-            "name",
-            "interval",
-            "enabled",
-            "start-delay",
-            "interval-origin",
-        ] {
+        let delay = meta.remove("start-delay").as_deref().and_then(parse_ms);
+        let origin = meta
+            .remove("interval-origin")
+            .as_deref()
+            .and_then(date::parse);
+        for name in ["name", "interval", "enabled"] {
             meta.remove(name);
+        }
+        // A probe only borrows the monitor's timeout.
+        if spec.is_some() || index.is_none() {
+            let delay = delay
+                .filter(|ms| *ms > 0)
+                .map(|ms| ("start-delay", ms.to_string()));
+            let origin = origin
+                .filter(|_| a.interval_ms > 0)
+                .map(|at| ("interval-origin", at.to_string()));
+            meta.extend(
+                delay
+                    .or(origin)
+                    .map(|(name, value)| (name.into(), value.into())),
+            );
         }
         for name in SEEN {
             if let Some(value) = r.meta(name) {
@@ -97,9 +112,13 @@ impl Cluster<'_> {
         Some(Instructions {
             parameters,
             meta,
-            timeout_ms: timeout
-                .and_then(|ms| u32::try_from(ms).ok())
-                .unwrap_or(20_000),
+            timeout_ms: timeout.and_then(|ms| u32::try_from(ms).ok()).unwrap_or(
+                if matches!(&*r.class, "systemd" | "service") {
+                    100_000
+                } else {
+                    20_000
+                },
+            ),
             digest,
             cancels: None,
         })

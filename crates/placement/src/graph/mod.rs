@@ -276,6 +276,14 @@ impl Cluster<'_> {
                 return false;
             }
         }
+        // A failed resource that is left as it is holds up no clone.
+        let is_left = f.is("stop")
+            && f.rsc != t.rsc
+            && f.rsc
+                .is_some_and(|r| self.rscs[r].failed && !self.rscs[r].managed);
+        if is_left && t.rsc.is_some_and(|r| self.rscs[r].clone.is_some()) {
+            return false;
+        }
         match flags {
             OrderFlags::LOAD => {
                 // Capacity is needed where the resource will run.

@@ -227,7 +227,8 @@ fn fencer_param(name: &str) -> bool {
 }
 
 /// Returns the MD5 of the parameters as an XML element, in hexadecimal.
-pub(crate) fn digest(params: &Values) -> String {
+#[must_use]
+pub fn digest(params: &Values) -> String {
     let mut text = String::from(" <parameters");
     for (name, value) in params {
         text.push(' ');

@@ -34,7 +34,8 @@ pub(crate) use clone::{CloneData, NotifyActions};
 pub(crate) use cluster::{
     Cluster, Colocation, Location, LossPolicy, TicketConstraint, TicketState,
 };
-pub(crate) use digest::{ParamChange, digest};
+pub(crate) use digest::ParamChange;
+pub use digest::digest;
 pub(crate) use entry::active_entries;
 pub(crate) use named::strip;
 pub(crate) use natural::natural;

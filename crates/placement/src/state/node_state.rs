@@ -279,7 +279,8 @@ impl Cluster<'_> {
             shutdown = true;
             online = true;
         }
-        let down_host = host.is_some_and(|h| self.nodes[h].unclean || !self.nodes[h].online);
+        // A host that is online and about to be fenced takes its guests along.
+        let has_lost_host = host.is_some_and(|h| self.nodes[h].unclean && !self.nodes[h].online);
         if container.is_some_and(|c| self.rscs[c].failed) {
             online = false;
             reset = true;
@@ -290,7 +291,7 @@ impl Cluster<'_> {
         {
             online = false;
             reset = false;
-        } else if host.is_some_and(|h| self.nodes[h].unclean) && container.is_some() && down_host {
+        } else if container.is_some() && has_lost_host {
             online = false;
             reset = true;
         }

@@ -129,7 +129,7 @@ impl Cluster<'_> {
         let fail = chosen.unwrap_or_else(|| {
             if r.container.is_some() && r.remote_node.is_none() {
                 OnFail::RestartContainer
-            } else if self.is_connection(rsc) && !stop {
+            } else if self.is_connection(rsc) && (!stop || r.container.is_none() && r.managed) {
                 self.connection_on_fail(rsc, name)
             } else if stop {
                 if self.config.stonith {
@@ -143,6 +143,9 @@ impl Cluster<'_> {
                 OnFail::Restart
             }
         });
+        if fail == OnFail::ResetRemote && self.reconnect_interval(rsc) != 0 {
+            role = Some(Role::Stopped);
+        }
         let fail_role = role.unwrap_or(if name == "promote" {
             Role::Unpromoted
         } else {

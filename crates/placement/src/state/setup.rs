@@ -21,6 +21,22 @@ use crate::rule::{RuleContext, Values};
 /// Maximum number of clone instances; more are not supported.
 pub(crate) const INSTANCES_MAX: i64 = 10_000;
 
+/// Returns true if any resource provides or requires unfencing. All resources then require it by default, wherever they are defined.
+fn names_unfencing(cib: &Cib) -> bool {
+    let names = |set: &NvSet| {
+        ["provides", "requires"]
+            .iter()
+            .any(|name| set.get(name) == Some("unfencing"))
+    };
+    let all = cib::primitive::primitives(cib);
+    all.iter()
+        .flat_map(|(_, sets)| sets)
+        .copied()
+        .flatten()
+        .chain(&cib.rsc_defaults)
+        .any(names)
+}
+
 impl<'a> Cluster<'a> {
     /// Unpacks configuration and status, without making decisions.
     pub(crate) fn new(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
@@ -51,6 +67,7 @@ impl<'a> Cluster<'a> {
             now,
             rules,
             have_fence_device: config.have_watchdog || is_true(cib.attrs.get("have-watchdog")),
+            have_unfencing: config.stonith && names_unfencing(cib),
             config,
             nodes: Arena::default(),
             node_order: Vec::new(),
@@ -64,7 +81,6 @@ impl<'a> Cluster<'a> {
             history_names: BTreeMap::new(),
             tickets: BTreeMap::new(),
             tags: BTreeMap::new(),
-            have_unfencing: false,
             have_remote_nodes: false,
             locations: Vec::new(),
             colocations: Arena::default(),
@@ -536,17 +552,8 @@ impl<'a> Cluster<'a> {
         rsc.fence_device = &*rsc.class == "stonith";
         if rsc.fence_device {
             self.have_fence_device = true;
-            self.record_unfencing(rsc);
         }
         self.requires(rsc);
-    }
-
-    /// Records that unfencing is required by a device that provides it.
-    fn record_unfencing(&mut self, rsc: &Rsc<'a>) {
-        let provides = rsc.meta("provides") == Some("unfencing");
-        if provides {
-            self.have_unfencing = true;
-        }
     }
 
     fn requires(&self, rsc: &mut Rsc<'a>) {

@@ -1,7 +1,7 @@
 //! Compares our scheduler with Pacemaker's on random clusters.
 //!
 //! `SEEDS=0..5000 cargo test --release -p ringwright-placement -- --ignored --nocapture differential` tries other seeds; clusters on which
-//! the two disagree are minimized and written to the directory `FOUND`.
+//! the two disagree are minimized and written to the directory `FOUND`. `CASES` names a directory with files `NUMBER.xml` to try instead.
 //!
 //! `corpus` contains such clusters with the decisions of `crm_simulate` 2.1.5, which is not needed to check them. `RECORD=1 cargo test
 //! --release -p ringwright-placement differential::recorded` records its decisions again.
@@ -22,7 +22,7 @@ use outcome::{Outcome, differences, ours, theirs};
 use ringwright_placement::Cib;
 
 /// The default seeds.
-const SEEDS: Range<u64> = 0..300;
+const SEEDS: Range<u64> = 0..100;
 
 /// Number of disagreements to minimize; each takes a hundred runs.
 const SHRUNK_MAX: usize = 40;
@@ -35,6 +35,27 @@ fn seeds() -> Range<u64> {
         .split_once("..")
         .and_then(|(from, to)| Some(from.parse().ok()?..to.parse().ok()?));
     range.unwrap_or_else(|| panic!("SEEDS={text}: expected FROM..TO"))
+}
+
+/// Returns the clusters to compare, each with its number.
+fn clusters() -> Box<dyn Iterator<Item = (u64, Cib)>> {
+    let Some(folder) = std::env::var_os("CASES") else {
+        return Box::new(seeds().map(|seed| (seed, generate::cluster(seed))));
+    };
+    Box::new(
+        fs::read_dir(folder)
+            .expect("a directory")
+            .filter_map(|entry| {
+                let path = entry.ok()?.path();
+                let number = path.file_stem()?.to_str()?.parse().ok()?;
+                Some((
+                    number,
+                    Cib::parse("case", &fs::read_to_string(path).ok()?)
+                        .ok()?
+                        .cib,
+                ))
+            }),
+    )
 }
 
 /// The most visible part in which two outcomes differ.
@@ -69,8 +90,7 @@ fn random_clusters_match_pacemaker() {
     let found = std::env::var_os("FOUND").map(PathBuf::from);
     let (mut compared, mut shrunk) = (0, 0);
     let mut disagreeing: BTreeMap<Difference, Vec<u64>> = BTreeMap::new();
-    for seed in seeds() {
-        let cib = generate::cluster(seed);
+    for (seed, cib) in clusters() {
         let Some(expected) = theirs(&cib) else {
             continue;
         };

@@ -89,6 +89,9 @@ pub(crate) fn parse(text: &str) -> Outcome {
 pub(crate) fn anonymous(cib: &Cib) -> Vec<String> {
     let mut names = Vec::new();
     for resource in &cib.resources {
+        if let Resource::Bundle(_) = resource {
+            names.extend(resource.ids().into_iter().map(str::to_owned));
+        }
         let Resource::Clone(clone) = resource else {
             continue;
         };
@@ -184,7 +187,7 @@ fn read(text: &str, anonymous: &[String]) -> Option<Outcome> {
             "Started" if promotable => "Unpromoted",
             role => role,
         };
-        if role == "Stopped" {
+        if role == "Stopped" || resource.ancestors().any(|n| n.has_tag_name("bundle")) {
             continue;
         }
         let name = plain(anonymous, resource.attribute("id")?);
@@ -196,7 +199,9 @@ fn read(text: &str, anonymous: &[String]) -> Option<Outcome> {
         let get = |name| action.attribute(name);
         if let Some(task) = get("task") {
             let task = task.trim_start_matches("Fence (").trim_end_matches(')');
-            outcome.act(format!("fence {} {task}", get("node")?));
+            // A guest node is followed by its resource.
+            let node = get("node")?.split(' ').next()?;
+            outcome.act(format!("fence {node} {task}"));
         } else if let Some(verb) = get("action") {
             let roles = (get("role"), get("next-role"));
             let nodes = (get("source").or(get("node")), get("dest"));
@@ -219,7 +224,17 @@ pub(crate) fn ours(cib: &Cib) -> Option<Outcome> {
     let anonymous = anonymous(cib);
     let mut outcome = Outcome::default();
     if placement.graph.stuck().is_empty() {
-        for a in active(&after, &options).ok()? {
+        // The two describe the replicas of a bundle in different terms, so only their actions are compared.
+        let is_bundle = |id: &str| {
+            cib.resources
+                .iter()
+                .any(|it| matches!(it, Resource::Bundle(_)) && it.attrs().id() == id)
+        };
+        for a in active(&after, &options)
+            .ok()?
+            .into_iter()
+            .filter(|a| !is_bundle(&a.resource))
+        {
             outcome.place(plain(&anonymous, &a.resource), a.role.name(), &a.node);
         }
     } else {

@@ -40,6 +40,7 @@ fn style(event: &Event) -> Style {
         E::Stays { .. } | E::Stuck { .. } => (Level::WARN, "stays".into(), CHANGE),
         E::Lapsed { resource } => (Level::WARN, format!("lapsed {resource}"), CHANGE / 4),
         E::Pauses { resource, .. } => (Level::WARN, format!("pauses {resource}"), CHANGE / 4),
+        E::Resets => (Level::ERROR, "resets".into(), CHANGE),
         E::Stranger { .. } => (Level::ERROR, "stranger".into(), CHANGE / 4),
         E::Features { .. } => (Level::WARN, "features".into(), CHANGE / 4),
         E::Waits { resource, .. } => (Level::INFO, format!("waits {resource}"), CHANGE / 4),

@@ -1,7 +1,9 @@
 //! Executes the node's decisions about resources.
 
 use ringwright_node::manager::Ticket;
-use ringwright_node::resource::{Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal};
+use ringwright_node::resource::{
+    Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
+};
 use ringwright_node::{NodeEntry, NodeId};
 use tokio::time::Instant;
 
@@ -48,6 +50,12 @@ pub trait Executor: Send + Sync + 'static {
     fn set_ticket(&self, ticket: Option<Ticket>) -> impl Future<Output = ()> + Send {
         let _ = ticket;
         std::future::ready(())
+    }
+
+    /// From now on the host's watchdog is only fed during this lease; without one, for as long as the node runs. The lease must be
+    /// in force when this returns. The loop waits for that. Only called if the settings declare a watchdog.
+    fn set_watchdog(&self, lease: Option<WatchdogLease<Instant>>) {
+        let _ = lease;
     }
 
     /// Makes another node's host release everything that it holds on leases, whatever the state of its process; returns true if

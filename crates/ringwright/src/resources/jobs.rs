@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use ringwright_node::manager::{Input, Ticket};
 use ringwright_node::resource::{
-    Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal,
+    Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
 use ringwright_node::{NodeEntry, NodeId};
 use tokio::sync::oneshot;
@@ -116,6 +116,12 @@ impl<E: Executor> Jobs<E> {
     pub(crate) fn set_ticket(&mut self, ticket: Option<Ticket>) {
         let executor = Arc::clone(&self.executor);
         self.tell(async move { executor.set_ticket(ticket).await });
+    }
+
+    /// Passes the watchdog's lease to the executor, before any later action begins.
+    pub(crate) fn set_watchdog(&self, clock: Clock, lease: Option<WatchdogLease>) {
+        self.executor
+            .set_watchdog(lease.map(|lease| lease.map(|at| clock.at(at))));
     }
 
     /// Runs a job without an answer after the others of its kind, so that the later of two changes wins.

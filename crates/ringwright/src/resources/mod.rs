@@ -93,6 +93,7 @@ impl<E: Executor> Resources<E> {
                 until,
             } => self.jobs.revoke(clock, attempt, node, ticket, until),
             Output::Ticket(ticket) => self.jobs.set_ticket(ticket),
+            Output::Watchdog(lease) => self.jobs.set_watchdog(clock, lease),
             Output::Fence { attempt, request } => self.jobs.fence(attempt, request),
             Output::Changed { id, result } => {
                 if let Some(reply) = self.changes.remove(&id) {

@@ -51,6 +51,7 @@ fn describe_change(change: &Change) -> String {
             Some(value) => format!("set {name}={value} on node {node}"),
             None => format!("remove {name} from node {node}"),
         },
+        Change::Fail { resource, node } => format!("declare {resource} failed on node {node}"),
         Change::ConfirmFenced { node } => format!("confirm that node {node} is off"),
     }
 }
@@ -96,6 +97,14 @@ pub(super) fn output(output: &Output) -> EntryBody {
         Output::Ticket(_) => EntryBody::new(
             "ticket",
             "replaces the ticket that revokes its leases".to_owned(),
+        )
+        .at(Detail::Inputs),
+        Output::Watchdog(None) => {
+            EntryBody::new("watchdog", "feeds its watchdog without a limit".to_owned())
+        }
+        Output::Watchdog(Some(lease)) => EntryBody::new(
+            "watchdog",
+            format!("feeds its watchdog until {}", lease.until),
         )
         .at(Detail::Inputs),
         Output::Fence { attempt, request } => {

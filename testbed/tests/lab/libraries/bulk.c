@@ -1,11 +1,12 @@
 /* A program with one thread, which can't read its events while it sends: long messages, and then many before it leaves. */
 #include <assert.h>
 #include <corosync/cpg.h>
+#include <unistd.h>
 
 #include "calls.h"
 
-/* One is longer than the daemon reassembles. */
-static const size_t lengths[] = {5 << 20, 5 << 20, (16 << 20) + 1, 2 << 20};
+/* One is longer than the daemon reassembles. Like Proxmox VE's file system, the program sends all of them before it reads any. */
+static const size_t lengths[] = {5 << 20, 5 << 20, (16 << 20) + 1, 2 << 20, 1 << 20, 1000000, 12 << 20};
 static char payload[17 << 20];
 static size_t arrived;
 
@@ -30,7 +31,7 @@ int main(void) {
 	assert(cpg_initialize(&h, &callbacks) == CS_OK && cpg_join(h, &group) == CS_OK);
 	for (size_t i = 0; i < COUNT(lengths); i++) {
 		while ((result = send_bytes(h, lengths[i])) == CS_ERR_TRY_AGAIN)
-			assert(cpg_dispatch(h, CS_DISPATCH_ONE) == CS_OK);
+			usleep(1000);
 		assert(result == CS_OK);
 	}
 	while (arrived < COUNT(lengths))

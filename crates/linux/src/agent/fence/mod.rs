@@ -212,7 +212,7 @@ async fn once(paths: &Paths, request: &Fencing, input: &str, limit: Duration) ->
         .env("PATH", PATH)
         .env("LC_ALL", "C")
         .current_dir("/");
-    let finished = run(command, input.as_bytes(), limit).await;
+    let finished = run(command, input.as_bytes(), limit, |_| {}).await;
     let last = reason(&finished.stderr).to_owned();
     let looks = request.operation == FenceOperation::Status;
     let asked = outcome(finished, &path, limit, |status| match status {

@@ -1,0 +1,100 @@
+//! Finds settings that are valid, but don't do what their author expects.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::values::{Pair, meta, pairs};
+use crate::Cib;
+use crate::agent::Agent;
+use crate::options::{new_name, unused};
+use crate::primitive::{agent, meta as meta_value, primitives};
+use crate::value::{is_true, parse_bool};
+
+/// Meta-attributes that only a clone reads.
+const CLONE_ONLY: [&str; 12] = [
+    "clone-max",
+    "clone-min",
+    "clone-node-max",
+    "globally-unique",
+    "interleave",
+    "master-max",
+    "master-node-max",
+    "notify",
+    "ordered",
+    "promotable",
+    "promoted-max",
+    "promoted-node-max",
+];
+
+/// Describes the options, meta-attributes and node attributes that ringwright's daemon doesn't act on.
+pub fn without_effect(cib: &Cib) -> Vec<String> {
+    let mut lines = Vec::new();
+    for Pair { name, .. } in pairs("", &cib.crm_config) {
+        let newer = new_name(name).filter(|newer| cib.option_named(newer).is_some());
+        let why = unused(name)
+            .map(String::from)
+            .or_else(|| Some(format!("{} is set too", newer?)));
+        lines.extend(why.map(|why| format!("{name} has no effect: {why}")));
+    }
+    let has_watchdog = !cib.setting("stonith-watchdog-timeout").time().is_zero();
+    if has_watchdog && !cib.setting("stonith-enabled").is_on() {
+        lines.push("stonith-watchdog-timeout has no effect: fencing is disabled".into());
+    }
+    let all = primitives(cib);
+    let operations = all.iter().flat_map(|(primitive, _)| {
+        let of = primitive.attrs.id();
+        primitive.operations.iter().flat_map(move |op| {
+            let attributes = op
+                .attrs
+                .iter()
+                .map(move |(name, value)| Pair { of, name, value });
+            attributes.chain(pairs(of, &op.meta))
+        })
+    });
+    let named = meta(cib)
+        .into_iter()
+        .chain(operations)
+        .chain(pairs("operation defaults", &cib.op_defaults));
+    // Actions in progress are shown, as that value asks for.
+    let named = named.filter(|pair| pair.name != "record-pending" || !is_true(Some(pair.value)));
+    lines.extend(named.filter_map(|Pair { of, name, .. }| {
+        Some(format!("{of}: {name} has no effect: {}", unused(name)?))
+    }));
+    for (primitive, _) in &all {
+        let misplaced =
+            pairs(primitive.attrs.id(), &primitive.meta).filter(|it| CLONE_ONLY.contains(&it.name));
+        lines.extend(misplaced.map(|Pair { of, name, value }| {
+            format!("{of}: {name} has no effect on the resource itself: `ringwright resource meta CLONE {name}={value}` sets it for its clone")
+        }));
+    }
+    for node in &cib.nodes {
+        let attributes = pairs(
+            node.attrs.get("uname").unwrap_or_default(),
+            &node.attributes,
+        );
+        let modes = attributes.filter(|it| {
+            matches!(it.name, "standby" | "maintenance") && parse_bool(it.value).is_none()
+        });
+        lines.extend(modes.map(|Pair { of, name, value }| {
+            format!("{of}: {name}={value} has no effect: it takes true, false")
+        }));
+    }
+    lines.dedup();
+    lines
+}
+
+/// Describes promotable clones without `notify=true` whose agent `needs` notifications.
+pub fn missing_notifications(cib: &Cib, mut needs: impl FnMut(&Agent) -> bool) -> Vec<String> {
+    let lacks = |(primitive, sets): (_, Vec<_>)| {
+        let is_on = |name| {
+            is_true(meta_value(&sets, name).or_else(|| meta_value(&[&cib.rsc_defaults], name)))
+        };
+        let agent = agent(cib, primitive)
+            .ok()
+            .filter(|_| is_on("promotable") && !is_on("notify"))?;
+        let id = primitive.attrs.id();
+        needs(&agent).then(|| format!("{id}: {agent} learns of the other instances by notifications, but its clone lacks notify=true"))
+    };
+    primitives(cib).into_iter().filter_map(lacks).collect()
+}

@@ -1,0 +1,83 @@
+//! `ringwright resource disable`, which can first ask the scheduler what else would stop.
+
+use std::io::Write;
+
+use clap::Args;
+use ringwright_cib::edit::{resource, tag};
+use ringwright_cib::primitive::base_id;
+use ringwright_placement::{Options, Verb, place};
+use ringwright_term::Failure;
+
+use crate::configuration::Configuration;
+
+#[derive(Debug, Args)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a command-line option"
+)]
+pub(super) struct Caution {
+    /// Refuse if other resources would be stopped, moved or demoted
+    #[arg(long)]
+    safe: bool,
+    /// With --safe, allow others to move or restart
+    #[arg(long, requires = "safe")]
+    no_strict: bool,
+    /// Only print the other resources that would be stopped, moved or demoted
+    #[arg(long, conflicts_with = "safe")]
+    simulate: bool,
+    /// Accepted for pcs: only ids are printed anyway
+    #[arg(long)]
+    brief: bool,
+}
+
+impl Caution {
+    /// Returns true if these resources are to be disabled now.
+    pub(super) fn allows(
+        &self,
+        configuration: &Configuration,
+        ids: &[String],
+    ) -> Result<bool, Failure> {
+        if !self.simulate && !self.safe {
+            return Ok(true);
+        }
+        let affected = self.affected(configuration, ids)?;
+        if self.simulate {
+            let mut out = anstream::stdout().lock();
+            affected.iter().try_for_each(|id| writeln!(out, "{id}"))?;
+        } else if !affected.is_empty() {
+            return Err(Failure::new(format!(
+                "nothing was disabled, as that would affect {}",
+                affected.join(", ")
+            )));
+        }
+        Ok(self.safe)
+    }
+
+    fn affected(
+        &self,
+        configuration: &Configuration,
+        ids: &[String],
+    ) -> Result<Vec<String>, Failure> {
+        let mut cib = configuration.read()?;
+        let ids = tag::resolved(&cib, ids);
+        ids.iter()
+            .try_for_each(|id| resource::set_disabled(&mut cib, id, true))?;
+        let meant: Vec<_> = ids
+            .iter()
+            .flat_map(|id| resource::inside(&cib, id))
+            .collect();
+        let placed = place(&cib, &Options::default()).map_err(Failure::new)?;
+        let counts = |verb| match verb {
+            Verb::Stop | Verb::Demote => true,
+            Verb::Start | Verb::Promote => false,
+            _ => !self.no_strict,
+        };
+        let changes = placed.changes.iter().filter(|it| counts(it.verb));
+        let others = changes
+            .map(|it| base_id(&it.resource))
+            .filter(|id| !meant.contains(id));
+        let mut others: Vec<_> = others.map(str::to_owned).collect();
+        others.dedup();
+        Ok(others)
+    }
+}

@@ -1,0 +1,205 @@
+//! Keys that corosync acts on, and ringwright doesn't.
+
+use crate::watchdog::TIMEOUTS;
+use crate::{Config, Value};
+
+const NO_COMPRESSION: &str = "compressed messages are read, but none is sent";
+const NO_MONITORS: &str = "the host's memory and load are not watched";
+const ONE_LOG: &str = "all parts of the daemon share the settings of section `logging`";
+const NO_PLACES: &str = "log lines don't name their place in the code";
+
+/// Keys, or sections with a final dot; the values that describe what ringwright does anyway; and what it does.
+const IGNORED: &[(&str, &[&str], &str)] = &[
+    (
+        "logging.blackbox",
+        &["off"],
+        "`ringwrightd --journal` records a node instead",
+    ),
+    ("logging.fileline", &["off"], NO_PLACES),
+    ("logging.function_name", &["off"], NO_PLACES),
+    ("logging.logger_subsys.", &["off"], ONE_LOG),
+    ("logging.logging_daemon.", &["off"], ONE_LOG),
+    (
+        "logging.syslog_facility",
+        &["daemon"],
+        "the facility is always `daemon`",
+    ),
+    ("nozzle.", &[], "no network device is made over knet"),
+    ("resources.process.", &[], NO_MONITORS),
+    ("resources.system.", &[], NO_MONITORS),
+    (
+        "system.allow_knet_handle_fallback",
+        &["yes"],
+        "knet needs no privileges here",
+    ),
+    (
+        "system.move_to_root_cgroup",
+        &["no"],
+        "the daemon stays in its control group",
+    ),
+    (
+        "system.watchdog_device",
+        &[],
+        "the key belongs in section `resources`",
+    ),
+    (
+        "totem.crypto_model",
+        &["nss", "openssl"],
+        "the ciphers are built in, and work with both",
+    ),
+    ("totem.ip_dscp", &["0"], "packets are not marked"),
+    ("totem.knet_compression_level", &[], NO_COMPRESSION),
+    ("totem.knet_compression_model", &["none"], NO_COMPRESSION),
+    ("totem.knet_compression_threshold", &[], NO_COMPRESSION),
+    ("totem.threads", &["0"], "one thread runs the ring"),
+];
+
+fn row(path: &str) -> Option<&'static (&'static str, &'static [&'static str], &'static str)> {
+    let is_meant = |key: &str| path == key || key.ends_with('.') && path.starts_with(key);
+    IGNORED.iter().find(|(key, ..)| is_meant(key))
+}
+
+impl Config {
+    /// Describes each key or section that has an effect in corosync, but none in ringwright's daemon.
+    #[must_use]
+    pub fn ignored_keys(&self) -> Vec<String> {
+        let ignored = self.cmap.iter().filter_map(|(path, entry)| {
+            let (key, anyway, why) = row(path)?;
+            let value = match &entry.value {
+                Value::Str(text) => text.clone(),
+                Value::U32(number) => number.to_string(),
+                _ => String::new(),
+            };
+            // These only name their section.
+            let is_name = key.starts_with("logging.")
+                && matches!(path.rsplit('.').next(), Some("subsys" | "name"));
+            (!is_name && !anyway.contains(&&*value))
+                .then(|| format!("`{}` has no effect: {why}", key.trim_end_matches('.')))
+        });
+        let mut lines: Vec<_> = ignored.collect();
+        lines.dedup();
+        if self
+            .cmap
+            .u32("resources.watchdog_timeout")
+            .is_some_and(|it| !TIMEOUTS.contains(&it))
+        {
+            lines.push(
+                "`resources.watchdog_timeout` has no effect: it takes 2 to 120 seconds".into(),
+            );
+        }
+        lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::{KEYS, Key, Kind};
+    use crate::{Cmap, parse};
+
+    /// Keys that are only for other programs, which ask the daemon for them.
+    const FOR_OTHERS: [&str; 5] = [
+        "totem.cluster_uuid",
+        "quorum.device.master_wins",
+        "quorum.device.model",
+        "quorum.device.sync_timeout",
+        "quorum.device.timeout",
+    ];
+
+    /// Keys that the daemon reads from the map itself, and those that are only checked.
+    const ELSEWHERE: [&str; 5] = [
+        "totem.interface.member.memberaddr",
+        "system.qb_ipc_type",
+        "uidgid.uid",
+        "uidgid.gid",
+        "totem.version",
+    ];
+
+    /// Returns the configuration of two nodes on knet with one more line.
+    fn with(path: &str, value: &str) -> Config {
+        let (sections, key) = path.rsplit_once('.').unwrap();
+        let mut text = "totem {\nversion: 2\nsecauth: on\n}\nquorum {\nprovider: corosync_votequorum\n}\nsystem {\nsched_rr: no\n}\n".to_owned();
+        text += "quorum {\ndevice {\nmodel: net\n}\n}\n";
+        text += "resources {\nwatchdog_device: /dev/watchdog\n}\n";
+        text.extend(sections.split('.').flat_map(|name| [name, " {\n"]));
+        if key == "linknumber" {
+            text += "mcastport: 7000\n";
+        }
+        text += &[&key.replace("ringN", "ring0"), ": ", value, "\n"].concat();
+        text.extend(sections.split('.').map(|_| "}\n"));
+        if !sections.starts_with("nodelist") {
+            text += "nodelist {\nnode {\nnodeid: 1\nring0_addr: 10.0.0.1\n}\nnode {\nnodeid: 2\nring0_addr: 10.0.0.2\n}\n}\n";
+        }
+        parse("corosync.conf", text).config
+    }
+
+    fn has_effect(key: &Key) -> bool {
+        let values: &[&str] = match key.kind {
+            Kind::Word(words) | Kind::LastWord(words) | Kind::LastWordAnyCase(words) => words,
+            Kind::Text => &[
+                "yes",
+                "no",
+                "on",
+                "off",
+                "10.0.0.7",
+                "239.0.0.9",
+                "corosync_votequorum",
+                "lowest",
+                "highest",
+                "active",
+            ],
+            _ => &["0", "1", "2", "7", "70", "1400"],
+        };
+        let settings = |value: &&str| {
+            let config = with(key.path, value);
+            let derived = format!(
+                "{:?} {:?}",
+                config.knet(|name| name.parse().into_iter().collect()),
+                config.watchdog()
+            );
+            (
+                derived,
+                Config {
+                    cmap: Cmap::default(),
+                    ..config
+                },
+            )
+        };
+        let first = settings(&values[0]);
+        values.iter().map(settings).any(|other| other != first)
+    }
+
+    #[test]
+    fn every_key_has_an_effect_or_is_reported() {
+        let is_explained = |key: &&Key| {
+            key.obsolete.is_some()
+                || FOR_OTHERS.contains(&key.path)
+                || ELSEWHERE.contains(&key.path)
+                || row(key.path).is_some()
+                || has_effect(key)
+        };
+        let silent: Vec<_> = KEYS
+            .iter()
+            .filter(|key| !is_explained(key))
+            .map(|key| key.path)
+            .collect();
+        assert_eq!(silent, [""; 0]);
+    }
+
+    #[test]
+    fn only_values_that_make_a_difference_are_reported() {
+        assert_eq!(with("logging.fileline", "off").ignored_keys(), [""; 0]);
+        assert_eq!(with("totem.threads", "0").ignored_keys(), [""; 0]);
+        assert_eq!(
+            with("totem.ip_dscp", "af41").ignored_keys(),
+            ["`totem.ip_dscp` has no effect: packets are not marked"]
+        );
+        for (path, value) in [
+            ("nozzle.name", "tap0"),
+            ("resources.system.load_15min.max", "9"),
+            ("resources.watchdog_timeout", "1"),
+        ] {
+            assert_eq!(with(path, value).ignored_keys().len(), 1, "{path}");
+        }
+    }
+}

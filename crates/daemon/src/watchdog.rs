@@ -1,0 +1,39 @@
+//! The watchdog of `resources.watchdog_device`.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use ringwright::Node;
+use ringwright_config::Config;
+use ringwright_linux::Watchdog;
+use tracing::{error, info, warn};
+
+/// Arms the configured watchdog. As with corosync, the node runs without one that can't be opened. Its lease is kept beside the control
+/// socket.
+pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
+    let (device, timeout) = config.watchdog()?;
+    let watchdog = Watchdog::open(
+        Path::new(device),
+        timeout,
+        &control.with_extension("watchdog"),
+    )
+    .inspect_err(|error| {
+        error!("cannot use the watchdog {device}: {error}; nothing resets this host if it hangs")
+    })
+    .ok()?;
+    info!(
+        "the watchdog {device} resets this host {} s after its last feeding",
+        watchdog.timeout().as_secs()
+    );
+    if !watchdog.can_fence() {
+        warn!("the watchdog {device} stops when this daemon dies, so it can't fence this host");
+    }
+    Some(Arc::new(watchdog))
+}
+
+/// Feeds the watchdog for as long as the node's loop answers, or the node waits for its address.
+pub(crate) async fn feed(watchdog: Arc<Watchdog>, handle: Node) {
+    while handle.counters().await.is_ok() {
+        watchdog.feed().await;
+    }
+}

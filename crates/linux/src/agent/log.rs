@@ -1,0 +1,65 @@
+//! Passes an agent's log lines on to this program's log, and keeps the last ones for `status`.
+//!
+//! Without a syslog facility in their environment, agents write their log to standard error, each line with a level.
+
+use std::collections::VecDeque;
+
+use ringwright_node::resource::{Action, LOG_LINES_MAX, Outcome, one_line};
+use tracing::{debug, info, warn};
+
+use super::environment::REASON_PREFIX;
+
+/// The levels of `ocf_log`, as it writes them after the date.
+const LEVELS: [&str; 5] = ["CRIT: ", "ERROR: ", "WARNING: ", "INFO: ", "DEBUG: "];
+
+/// The log of one action.
+pub(super) struct AgentLog {
+    /// The agent and the resource, as in Pacemaker's log: `mariadb(db)`.
+    tag: String,
+    is_recurring: bool,
+    last: VecDeque<String>,
+}
+
+impl AgentLog {
+    pub(super) fn of(action: &Action) -> Self {
+        Self {
+            tag: format!("{}({})", action.agent.kind, action.resource),
+            is_recurring: !action.interval.is_zero(),
+            last: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, line: &str) {
+        let level = LEVELS.iter().filter_map(|level| line.find(level)).min();
+        // The date before the level repeats the log's own.
+        let level = level.filter(|at| line[..*at].split_whitespace().count() <= 4);
+        let line = one_line(&line[level.unwrap_or(0)..]);
+        let tag = &self.tag;
+        if line.is_empty() || line.starts_with(REASON_PREFIX) {
+            return;
+        }
+        // The daemon limits the lines from each place in the program, so talkative monitors have one of their own.
+        match line.split(':').next() {
+            Some("DEBUG") => return debug!("{tag}: {line}"),
+            Some("CRIT" | "ERROR" | "WARNING") if self.is_recurring => warn!("{tag}: {line}"),
+            _ if self.is_recurring => info!("{tag}: {line}"),
+            Some("CRIT" | "ERROR" | "WARNING") => warn!("{tag}: {line}"),
+            _ => info!("{tag}: {line}"),
+        }
+        if self.last.len() == LOG_LINES_MAX {
+            self.last.pop_front();
+        }
+        self.last.push_back(line);
+    }
+
+    /// Gives the outcome the last lines; those of standard output if there are no others, as with most init scripts.
+    pub(super) fn attach(self, outcome: Outcome) -> Outcome {
+        let mut log = Vec::from(self.last);
+        if log.is_empty() {
+            let lines = outcome.output.lines().rev().map(one_line);
+            log.extend(lines.filter(|line| !line.is_empty()).take(LOG_LINES_MAX));
+            log.reverse();
+        }
+        Outcome { log, ..outcome }
+    }
+}

@@ -1,0 +1,205 @@
+//! Starts, stops and checks systemd units.
+
+mod bus;
+mod drop_in;
+
+use std::time::Duration;
+
+use ringwright_node::resource::{Action, Execution, ExitCode, Operation, Outcome};
+use tokio::time::{Instant, sleep, timeout};
+use tracing::warn;
+
+use self::bus::{Refusal, Systemd, Unit};
+use self::drop_in::DropIn;
+use super::outcome::not_supported;
+use super::paths::Paths;
+
+/// Time for which a service must run before its start counts, as under Pacemaker. systemd calls most services started as soon as their
+/// process exists, and one that then dies of its configuration would be restarted on the same node for ever.
+const PROBATION: Duration = Duration::from_secs(2);
+
+/// The suffixes of unit names. Any other dot, as in `php8.2-fpm`, is part of a service's name.
+const UNIT_TYPES: [&str; 11] = [
+    "automount",
+    "device",
+    "mount",
+    "path",
+    "scope",
+    "service",
+    "slice",
+    "socket",
+    "swap",
+    "target",
+    "timer",
+];
+
+/// Carries out one action on a unit.
+pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
+    if !matches!(
+        action.operation,
+        Operation::Start | Operation::Stop | Operation::Monitor
+    ) {
+        return not_supported(action.operation, "a systemd unit");
+    }
+    let bus = paths.systemd.with_file_name("dbus/system_bus_socket");
+    for (path, reason) in [
+        (
+            &paths.systemd.join("system"),
+            "systemd is not running on this host",
+        ),
+        (
+            &bus,
+            "this host has no system bus, over which systemd is called: install dbus",
+        ),
+    ] {
+        if !path.exists() {
+            return Outcome::failed(Execution::NotInstalled, ExitCode::NotInstalled, reason);
+        }
+    }
+    let (begun, name) = (Instant::now(), unit_name(&action.agent.kind));
+    let mut systemd = Systemd::at(&bus);
+    let work = async {
+        let unit = systemd.unit(&name).await?;
+        let drop_in = DropIn::of(&paths.systemd, &unit.id);
+        match action.operation {
+            Operation::Start => start(&mut systemd, unit, &drop_in).await,
+            Operation::Stop => stop(&mut systemd, &unit, &drop_in).await,
+            _ => monitor(&mut systemd, unit, (!action.is_probe()).then_some(&drop_in)).await,
+        }
+    };
+    let outcome = match timeout(action.timeout, Box::pin(work)).await {
+        Ok(Ok(outcome)) => outcome,
+        Ok(Err(refusal)) if refusal.is_denial() => {
+            Outcome::done(ExitCode::InsufficientPrivileges).because(&refusal.to_string())
+        }
+        // This says nothing about the machine, so it must not be fenced for it.
+        Ok(Err(refusal)) => {
+            Outcome::failed(Execution::Error, ExitCode::Error, &refusal.to_string())
+        }
+        Err(_) => {
+            let reason = format!("{} after {:?}", systemd.awaited(), action.timeout);
+            Outcome::failed(Execution::TimedOut, ExitCode::Error, &reason)
+        }
+    };
+    Outcome {
+        took: begun.elapsed(),
+        ..outcome
+    }
+}
+
+fn unit_name(name: &str) -> String {
+    match name.rsplit_once('.') {
+        Some((_, suffix)) if UNIT_TYPES.contains(&suffix) => name.to_owned(),
+        _ => format!("{name}.service"),
+    }
+}
+
+async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
+    let id = &unit.id;
+    let unusable = match unit.load_state.as_str() {
+        "loaded" => None,
+        "not-found" => Some(format!("this host has no unit {id}")),
+        state => Some(format!("{id} can't be loaded: it is {state}")),
+    };
+    if let Some(reason) = unusable {
+        return Ok(Outcome::done(ExitCode::NotInstalled).because(&reason));
+    }
+    take_charge(systemd, drop_in).await;
+    // Otherwise earlier starts by the cluster count towards systemd's own limit. systemd refuses this for a unit that it has forgotten.
+    let _ = systemd.reset_failed(id).await;
+    systemd.queue("StartUnit", id, "replace").await?;
+    let mut started = systemd.settled(id).await?;
+    if started.is_active() && started.sub_state == "running" && !unit.is_active() {
+        sleep(PROBATION).await;
+        started = systemd.settled(id).await?;
+    }
+    if started.is_active() {
+        return Ok(Outcome::done(ExitCode::Ok));
+    }
+    let mut reason = systemd.why_inactive(&started).await;
+    // systemd forgets an inactive unit at once, and so can't tell which.
+    if started.sub_state == "dead" {
+        reason += ": it has ended, or a condition of its start is not met";
+    }
+    Ok(Outcome::done(ExitCode::Error).because(&reason))
+}
+
+async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
+    // While the host shuts down, the drop-in makes the unit's stop wait for this daemon's, which waits for the unit.
+    let is_released = match drop_in.remove() {
+        Ok(false) => true,
+        Ok(true) => systemd.reload().await.is_ok(),
+        Err(_) => false,
+    };
+    if unit.is_settled() && !unit.is_active() {
+        return Ok(Outcome::done(ExitCode::Ok));
+    }
+    let mode = if is_released {
+        "replace"
+    } else {
+        "ignore-dependencies"
+    };
+    match systemd.queue("StopUnit", &unit.id, mode).await {
+        // During a shutdown, systemd may refuse to replace the stop that it has queued itself.
+        Err(refusal) if systemd.unit(&unit.id).await?.is_running() => return Err(refusal),
+        _ => {}
+    }
+    if systemd.settled(&unit.id).await?.is_active() {
+        let reason = format!("{} is still active", unit.id);
+        return Ok(Outcome::done(ExitCode::Error).because(&reason));
+    }
+    Ok(Outcome::done(ExitCode::Ok))
+}
+
+/// Checks a unit. One that the cluster has found running, and now watches, gets its `drop_in` here.
+async fn monitor(
+    systemd: &mut Systemd,
+    mut unit: Unit,
+    drop_in: Option<&DropIn>,
+) -> Result<Outcome, Refusal> {
+    // A stop that is merely queued, as in a shutdown, changes nothing yet.
+    if unit.is_changing() || !unit.is_active() && !unit.is_settled() {
+        unit = systemd.settled(&unit.id).await?;
+    }
+    if !unit.is_active() {
+        return Ok(Outcome::done(ExitCode::NotRunning).because(&systemd.why_inactive(&unit).await));
+    }
+    if let Some(drop_in) = drop_in {
+        take_charge(systemd, drop_in).await;
+    }
+    Ok(Outcome::done(ExitCode::Ok))
+}
+
+/// Writes the drop-in. Without it the unit still runs, so a failure is only logged.
+async fn take_charge(systemd: &mut Systemd, drop_in: &DropIn) {
+    let loaded = match drop_in.write() {
+        Ok(false) => Ok(()),
+        Ok(true) => systemd.reload().await.map_err(|it| it.to_string()),
+        Err(error) => Err(error.to_string()),
+    };
+    if let Err(why) = loaded {
+        warn!(
+            "{drop_in}: {why}; systemd may restart this unit unnoticed, and stop it too early at a shutdown"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dot_only_begins_a_suffix_that_systemd_knows() {
+        let names = [
+            "nginx",
+            "php8.2-fpm",
+            "postgresql@15-main",
+            "srv.mount",
+            "a.b.timer",
+        ]
+        .map(unit_name);
+        let expected =
+            "nginx.service php8.2-fpm.service postgresql@15-main.service srv.mount a.b.timer";
+        assert_eq!(names.join(" "), expected);
+    }
+}

@@ -1,0 +1,52 @@
+//! The options `start-delay` and `interval-origin` of operations.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::GRACE;
+use crate::Instant;
+use crate::resource::{Action, Operation};
+
+/// Returns how long an action waits before it runs for the first time. `unix` is the time in seconds since 1970.
+pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
+    let number = |name| action.meta.get(name)?.parse::<i64>().ok();
+    let until_next = || {
+        let ahead = i128::from(number("interval-origin")?) - i128::from(unix);
+        let interval = i128::try_from(action.interval.as_millis()).ok()?;
+        (ahead * 1000).checked_rem_euclid(interval)
+    };
+    let millis = number("start-delay").map(i128::from).or_else(until_next);
+    Duration::from_millis(millis.and_then(|it| it.try_into().ok()).unwrap_or(0))
+}
+
+/// The times at which delayed actions are due. They outlast a new plan, which would otherwise begin the delay again.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Delays(BTreeMap<(String, Operation), Instant>);
+
+impl Delays {
+    /// An action with this delay was planned.
+    pub(super) fn begin(&mut self, now: Instant, action: &Action, delay: Duration) {
+        self.0.retain(|_, due| now < *due + GRACE);
+        let key = (action.resource.clone(), action.operation);
+        if delay.is_zero() {
+            self.0.remove(&key);
+        } else {
+            self.0.entry(key).or_insert(now + delay);
+        }
+    }
+
+    /// Returns when an action is due, if it was delayed.
+    pub(super) fn due(&self, action: &Action) -> Option<Instant> {
+        self.0
+            .get(&(action.resource.clone(), action.operation))
+            .copied()
+    }
+
+    /// An action runs, so the next one of its kind waits again.
+    pub(super) fn end(&mut self, action: &Action) {
+        self.0.remove(&(action.resource.clone(), action.operation));
+    }
+}

@@ -1,0 +1,63 @@
+//! Watchdogs, which reset a machine that isn't fed.
+
+use std::time::Duration;
+
+use ringwright_node::resource::WatchdogLease;
+use ringwright_node::{Instant, NodeId};
+
+use super::Step;
+use super::resources::Work;
+
+/// The time between two looks of a daemon at its lease, and of the device at its timer.
+const TICK: Duration = Duration::from_millis(250);
+
+/// A machine's watchdog. Its times are by the machine's clock.
+#[derive(Debug, Default)]
+pub(super) struct Watchdog {
+    /// The last feeding; `None` while it is disarmed.
+    pub(super) fed: Option<Instant>,
+    /// The lease outlasts a process, but not a reset.
+    pub(super) lease: Option<WatchdogLease>,
+    is_ticking: bool,
+}
+
+impl Watchdog {
+    pub(super) fn on_reset(&mut self) {
+        (self.fed, self.lease) = (None, None);
+    }
+}
+
+impl Step {
+    /// A daemon has started, and opens the device.
+    pub(super) fn arm_watchdog(&mut self, id: NodeId) {
+        self.feed_watchdog(id);
+        if !std::mem::replace(&mut self.resources.executor(id).watchdog.is_ticking, true) {
+            self.schedule_job(self.now + TICK, id, Work::Watchdog);
+        }
+    }
+
+    fn feed_watchdog(&mut self, id: NodeId) {
+        let now = self.hosts[&id].clock.local(self.now);
+        let watchdog = &mut self.resources.executor(id).watchdog;
+        if watchdog
+            .lease
+            .as_ref()
+            .is_none_or(|lease| now < lease.until)
+        {
+            watchdog.fed = Some(now);
+        }
+    }
+
+    /// Resets the machine if its watchdog has expired; otherwise a daemon that runs feeds it.
+    pub(super) fn tick_watchdog(&mut self, id: NodeId) {
+        self.schedule_job(self.now + TICK, id, Work::Watchdog);
+        let (host, timeout) = (&self.hosts[&id], self.resources.environment.watchdog);
+        let end = self.resources.executors[&id].watchdog.fed.zip(timeout);
+        if end.is_some_and(|(fed, timeout)| host.clock.local(self.now) >= fed + timeout) {
+            self.resources.environment.resets.push(id.0);
+            self.switch_off(id, true);
+        } else if host.node().is_some() && !host.paused {
+            self.feed_watchdog(id);
+        }
+    }
+}
