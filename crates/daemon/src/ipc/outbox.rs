@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ringwright_ipc::{Events, Message};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep};
 
 /// Shortest and longest pause between attempts to send to a program whose ring is full, since programs don't signal reads.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
@@ -21,7 +21,8 @@ const STALL_MAX: Duration = Duration::from_millis(20);
 pub(super) struct Outbox {
     events: RefCell<Events>,
     has_events: Notify,
-    has_sent: Notify,
+    /// The number of times that events were sent.
+    sent: Cell<u64>,
     /// True if the program has read no event for [`STALL_MAX`], and none since.
     is_stalled: Cell<bool>,
     /// True if the connection must end, because the program would miss events.
@@ -33,7 +34,7 @@ impl Outbox {
         Self {
             events: RefCell::new(events),
             has_events: Notify::new(),
-            has_sent: Notify::new(),
+            sent: Cell::new(0),
             is_stalled: Cell::new(false),
             is_closed: Cell::new(false),
         }
@@ -67,7 +68,7 @@ impl Outbox {
         let flushed = events.flush();
         if events.waiting() < before {
             self.is_stalled.set(false);
-            self.has_sent.notify_one();
+            self.sent.update(|count| count + 1);
         }
         flushed
     }
@@ -77,12 +78,19 @@ impl Outbox {
         self.events.borrow().is_behind()
     }
 
-    /// Waits until the program has read most of its events, as long as it reads any. A program that sends faster than it reads would
-    /// lose its connection.
+    /// Lets a program that is far behind read an event for each message, as long as it reads any: one that sends faster than it reads
+    /// would lose its connection. Waiting for more is in vain, as it may read nothing until its next message is taken.
     pub(super) async fn wait_for_reader(&self) {
-        while self.is_behind() && !self.is_stalled.get() {
-            let sent = Box::pin(timeout(STALL_MAX, self.has_sent.notified()));
-            self.is_stalled.set(sent.await.is_err());
+        if !self.is_behind() || self.is_stalled.get() {
+            return;
+        }
+        let (before, end) = (self.sent.get(), Instant::now() + STALL_MAX);
+        // If the program has disconnected, its own task notices.
+        while self.flush().is_ok() && self.sent.get() == before {
+            if Instant::now() >= end {
+                return self.is_stalled.set(true);
+            }
+            sleep(PAUSES.0).await;
         }
     }
 
@@ -90,7 +98,7 @@ impl Outbox {
     pub(super) async fn run(&self) -> io::Result<Infallible> {
         loop {
             self.has_events.notified().await;
-            let (mut pause, mut before) = (PAUSES.0, usize::MAX);
+            let (mut pause, mut before) = (PAUSES.0, u64::MAX);
             while !self.flush()? && !self.is_closed.get() {
                 let blocked = self.events.borrow().blocked();
                 if let Some(blocked) = blocked {
@@ -101,8 +109,7 @@ impl Outbox {
                     }
                     continue;
                 }
-                let waiting = self.events.borrow().waiting();
-                let is_reading = waiting < std::mem::replace(&mut before, waiting);
+                let is_reading = self.sent.get() != std::mem::replace(&mut before, self.sent.get());
                 pause = if is_reading {
                     PAUSES.0
                 } else {
