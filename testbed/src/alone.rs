@@ -41,7 +41,7 @@ fn run_again(mut again: Command, test: &str) -> bool {
 }
 
 /// Becomes the systemd of new namespaces. It only knows the units in its own `/run`, and can change nothing else on this machine.
-const SYSTEMD: &str = r#"
+const SYSTEMD: &str = r"
 mount --bind -o ro /proc/sys /proc/sys
 umount -R /sys/fs/cgroup
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -58,7 +58,7 @@ cp /lib/systemd/system/dbus.socket /lib/systemd/system/dbus.service .
 echo $1
 exec setpriv --bounding-set -sys_module,-sys_time,-sys_boot env -i container=test SYSTEMD_UNIT_PATH=/run/systemd/system \
   SYSTEMD_GENERATOR_PATH=/nonexistent /lib/systemd/systemd --unit basic.target --default-standard-output null >/dev/null 2>&1
-"#;
+";
 
 /// Like [`inside`], with a real systemd as the first process. Units belong in `/run/systemd/system`; all else is read-only.
 pub fn under_systemd(test: &str) -> bool {

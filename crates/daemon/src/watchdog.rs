@@ -18,7 +18,7 @@ pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
         &control.with_extension("watchdog"),
     )
     .inspect_err(|error| {
-        error!("cannot use the watchdog {device}: {error}; nothing resets this host if it hangs")
+        error!("cannot use the watchdog {device}: {error}; nothing resets this host if it hangs");
     })
     .ok()?;
     info!(

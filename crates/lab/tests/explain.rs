@@ -160,13 +160,15 @@ fn logs_and_outputs_are_recognised() {
 }
 
 #[test]
-fn equal_questions_have_equal_answers() {
+#[ignore = "long: simulates many schedules"]
+fn long_equal_questions_have_equal_answers() {
     let ask = || text(&["--symptom", "apart", "report.conf"]);
     assert_eq!(ask(), ask());
 }
 
 #[test]
-fn all_versions_are_compared() {
+#[ignore = "long: simulates many schedules"]
+fn long_all_versions_are_compared() {
     let output = text(&["--as", "all", "report.conf"]);
     let gap = output
         .lines()

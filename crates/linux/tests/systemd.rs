@@ -36,12 +36,7 @@ async fn ask(unit: &str, operation: Operation) -> String {
         .to_string()
 }
 
-#[tokio::test]
-#[ignore = "needs root, for a systemd of its own"]
-async fn the_cluster_is_in_charge_of_its_units() {
-    if !under_systemd("systemd::the_cluster_is_in_charge_of_its_units") {
-        return;
-    }
+fn write_units() {
     write("php8.2-fpm.service", RUNS);
     write("php8.2-fpm.service.d/override.conf", "Restart=always");
     write("db.service", RUNS);
@@ -58,6 +53,15 @@ async fn the_cluster_is_in_charge_of_its_units() {
         "ringwright.service",
         "ExecStart=/bin/sleep infinity\nExecStop=/bin/sleep infinity",
     );
+}
+
+#[tokio::test]
+#[ignore = "needs root, for a systemd of its own"]
+async fn the_cluster_is_in_charge_of_its_units() {
+    if !under_systemd("systemd::the_cluster_is_in_charge_of_its_units") {
+        return;
+    }
+    write_units();
     let (php, db, dies, unmet, missing) = tokio::join!(
         ask("php8.2-fpm", Start),
         ask("db", Start),

@@ -1,5 +1,6 @@
 //! The Pacemaker releases whose scheduler is reproduced, and how they differ.
 
+use crate::cib::options::old_name;
 use crate::cib::value::{parse_bool, version};
 use crate::cib::{Cib, INFINITY, Score};
 
@@ -14,14 +15,17 @@ pub enum Release {
 }
 
 impl Release {
-    /// Returns the release that fits the cluster which wrote the document: by its schema, its `dc-version`, its feature set, or
+    /// Returns the release that fits the cluster which wrote the document: by its schema, its `dc-version`, the names of its options, its feature set, or
     /// the times in its node states; 2.1.5 if nothing points to a newer one.
     pub fn detect(cib: &Cib) -> Self {
         let schema = cib.attrs.get("validate-with").unwrap_or_default();
         let schema = schema.strip_prefix("pacemaker-").map_or([0; 3], version);
         let mut options = cib.crm_config.iter();
         let coordinator = options.find_map(|set| set.get("dc-version"));
-        let newer = if schema >= [4, 0, 0] {
+        let mut pairs = cib.crm_config.iter().flat_map(|set| &set.pairs);
+        let has_new_name = pairs.any(|pair| pair.get("name").and_then(old_name).is_some());
+        let is_old = coordinator.is_some_and(|it| it.starts_with(['1', '2']));
+        let newer = if schema >= [4, 0, 0] || has_new_name && !is_old {
             true
         } else if let Some(coordinator) = coordinator {
             version(coordinator) > [2, 1, 5]

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use ringwright_node::Instant;
 use ringwright_node::manager::{ChangeError, CibVersion, StoredCib, Ticket};
-use ringwright_node::resource::{Action, ExitCode, Operation};
+use ringwright_node::resource::{Action, ExitCode, Operation, WatchdogLease};
 
-use super::watchdog::Watchdog;
 use crate::host::Kernel;
 
 /// The agents, the disk and the kernel of a machine.
@@ -60,5 +60,21 @@ impl Executor {
             .iter()
             .position(|(of, _)| *of == operation)?;
         Some(self.false_results.remove(index).1)
+    }
+}
+
+/// A machine's watchdog. Its times are by the machine's clock.
+#[derive(Debug, Default)]
+pub(super) struct Watchdog {
+    /// The last feeding; `None` while it is disarmed.
+    pub(super) fed: Option<Instant>,
+    /// The lease outlasts a process, but not a reset.
+    pub(super) lease: Option<WatchdogLease>,
+    pub(super) is_ticking: bool,
+}
+
+impl Watchdog {
+    pub(super) fn on_reset(&mut self) {
+        (self.fed, self.lease) = (None, None);
     }
 }

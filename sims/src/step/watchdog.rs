@@ -2,30 +2,13 @@
 
 use std::time::Duration;
 
-use ringwright_node::resource::WatchdogLease;
-use ringwright_node::{Instant, NodeId};
+use ringwright_node::NodeId;
 
 use super::Step;
 use super::resources::Work;
 
 /// The time between two looks of a daemon at its lease, and of the device at its timer.
 const TICK: Duration = Duration::from_millis(250);
-
-/// A machine's watchdog. Its times are by the machine's clock.
-#[derive(Debug, Default)]
-pub(super) struct Watchdog {
-    /// The last feeding; `None` while it is disarmed.
-    pub(super) fed: Option<Instant>,
-    /// The lease outlasts a process, but not a reset.
-    pub(super) lease: Option<WatchdogLease>,
-    is_ticking: bool,
-}
-
-impl Watchdog {
-    pub(super) fn on_reset(&mut self) {
-        (self.fed, self.lease) = (None, None);
-    }
-}
 
 impl Step {
     /// A daemon has started, and opens the device.

@@ -72,6 +72,22 @@ fn a_reloadable_parameter_is_reloaded_and_another_restarts() {
 }
 
 #[test]
+fn a_cleanup_forgets_no_restart_that_is_due() {
+    let mut c = settled(3);
+    after(&mut c, &web(&[("port", "80")], ""));
+    let changed = web(&[("port", "81")], "");
+    c.change(
+        1,
+        configuration(&[UNFENCED[0], ("maintenance-mode", "true")], &changed),
+    )
+    .unwrap();
+    let (resource, node) = (None, None);
+    c.change(1, Change::Cleanup { resource, node }).unwrap();
+    c.pass(Duration::from_secs(1));
+    assert_eq!(after(&mut c, &changed), "stop start");
+}
+
+#[test]
 fn a_delayed_start_is_neither_early_nor_put_off_by_new_plans() {
     let mut c = settled(3);
     let late = web(

@@ -69,7 +69,7 @@ fn a_host_that_keeps_its_service_is_reset_first() {
                 .isolate(&[1])
                 .environment()
                 .delays
-                .insert("stop web".into(), seconds(19))
+                .insert("stop web".into(), seconds(19));
         },
         // Each new process opens the device, which feeds it.
         |c| {
@@ -150,6 +150,17 @@ fn a_node_without_a_watchdog_is_not_taken_for_reset() {
     assert_eq!(c.manager(1).shared().nodes[&n(3)].presence, Presence::Lost);
 }
 
+/// The others have forgotten that it has none.
+#[test]
+fn a_node_that_was_never_seen_is_not_taken_for_reset() {
+    let mut c = cluster(3, 5, 0);
+    c.crash(1).crash(2).crash(3);
+    restart(&mut c, 2);
+    restart(&mut c, 3);
+    c.pass(seconds(90));
+    assert_eq!(c.holders("web"), [1]);
+}
+
 #[test]
 fn a_failed_stop_or_a_request_resets_an_online_node() {
     let mut c = cluster(3, 6, 3);
@@ -214,7 +225,7 @@ fn disturb(c: &mut Cluster, rng: &mut Rng) {
             _ = c
                 .environment()
                 .delays
-                .insert("stop web".into(), rng.duration(seconds(30)))
+                .insert("stop web".into(), rng.duration(seconds(30)));
         }
         8 if runs => {
             _ = c.request(
@@ -223,7 +234,7 @@ fn disturb(c: &mut Cluster, rng: &mut Rng) {
                     resource: None,
                     node: None,
                 },
-            )
+            );
         }
         9 if runs => {
             let timeout = ("stonith-watchdog-timeout", *rng.pick(&["1s", "20s", "45s"]));

@@ -8,7 +8,7 @@ use super::values::{Pair, meta, pairs};
 use crate::Cib;
 use crate::agent::Agent;
 use crate::options::{new_name, unused};
-use crate::primitive::{agent, meta as meta_value, primitives};
+use crate::primitive::{WithMeta, agent, meta as meta_value, primitives};
 use crate::value::{is_true, parse_bool};
 
 /// Meta-attributes that only a clone reads.
@@ -68,6 +68,7 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
             format!("{of}: {name} has no effect on the resource itself: `ringwright resource meta CLONE {name}={value}` sets it for its clone")
         }));
     }
+    lines.extend(all.iter().flat_map(|it| in_operations(cib, it)));
     for node in &cib.nodes {
         let attributes = pairs(
             node.attrs.get("uname").unwrap_or_default(),
@@ -81,6 +82,37 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         }));
     }
     lines.dedup();
+    lines
+}
+
+/// Describes the options of a resource's operations that don't apply to it, or are misspelt.
+fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
+    let of = primitive.attrs.id();
+    let is_set = |name| {
+        meta_value(sets, name)
+            .or_else(|| meta_value(&[&cib.rsc_defaults], name))
+            .is_some()
+    };
+    let mut lines = Vec::new();
+    for op in &primitive.operations {
+        let lacks = match op.attrs.get("on-fail") {
+            Some("restart-container") if !is_set("container") => {
+                Some("restart-container has no effect: it has no container")
+            }
+            Some("demote") if !is_set("promotable") && op.attrs.get("role").is_none() => {
+                Some("demote has no effect: it is not promotable")
+            }
+            _ => None,
+        };
+        lines.extend(lacks.map(|why| format!("{of}: on-fail={why}")));
+        // crm gives the agent whatever it doesn't know itself.
+        let is_usual =
+            |name: &str| ["OCF_CHECK_LEVEL", "depth"].contains(&name) || name.starts_with("trace_");
+        let others = pairs(of, &op.params).filter(|it| !is_usual(it.name));
+        lines.extend(others.map(|Pair { name, .. }| {
+            format!("{of}: {name} is no option of operations, and only goes to the agent")
+        }));
+    }
     lines
 }
 

@@ -102,6 +102,7 @@ pub(super) fn option(name: &str, word: &str) -> EditResult<Pair> {
             }
         }
         "role" => Ok((key, role(&value)?.to_owned())),
+        "interval-origin" => super::date::date(&value).map(|_| (key, value)),
         _ => Ok((key, value)),
     }
 }

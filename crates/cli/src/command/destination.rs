@@ -60,7 +60,14 @@ impl Destination {
         self.constrain(None, resource::move_to)?;
         cluster.wait_idle(limit)?;
         let now = self.target.configuration.read()?;
-        let after = self.current_nodes(&now);
+        let mut after = self.current_nodes(&now);
+        // A node that was lost meanwhile has never reported its stop.
+        after.retain(|node| {
+            let mut states = now.status.nodes.iter();
+            !states.any(|it| {
+                it.attrs.get("uname") == Some(node) && it.attrs.get("crmd") == Some("offline")
+            })
+        });
         let hint = format!("`ringwright resource clear {id}` removes the constraint");
         if after == before || after.is_empty() {
             self.target

@@ -143,6 +143,12 @@ fn place_file(
     } else {
         input::cib_or_crm(path)?
     };
+    // Pacemaker always writes whether it has a watchdog; ringwright goes by the timeout.
+    if cib.option("have-watchdog").is_none()
+        && !cib.setting("stonith-watchdog-timeout").time().is_zero()
+    {
+        cib.attrs.set("have-watchdog", "true");
+    }
     for event in &settings.events {
         apply_event(&mut cib, event, options)
             .map_err(|error| Failure::new(format!("{name}: {error}")))?;

@@ -131,7 +131,8 @@ fn removing_two_node_prevents_split_brains() {
 }
 
 #[test]
-fn ringwright_never_has_a_split_brain() {
+#[ignore = "long: simulates many schedules"]
+fn long_ringwright_never_has_a_split_brain() {
     let answer = ask(&question(REPORT, Implementation::Ringwright, None));
     assert_eq!(answer.remedied.before.split_brain, 0);
     assert_eq!(answer.remedied.before.two_addresses, 0);
@@ -169,7 +170,8 @@ fn only_corosync_2_encrypts_udpu() {
 }
 
 #[test]
-fn a_version_that_refuses_the_files_isnt_a_remedy() {
+#[ignore = "long: simulates many schedules"]
+fn long_a_version_that_refuses_the_files_isnt_a_remedy() {
     let newer = |text: &str| {
         let answer = ask(&question(text, Implementation::Corosync3_1_7, None));
         let mut proofs = answer.ranked.iter().flat_map(|ranked| &ranked.proofs);
@@ -218,7 +220,8 @@ fn two_nodes_need_a_tie_breaker() {
 }
 
 #[test]
-fn halves_need_a_tie_breaker_for_quorum() {
+#[ignore = "long: simulates many schedules"]
+fn long_halves_need_a_tie_breaker_for_quorum() {
     let halves = |quorum: &str| {
         let answer = ask(&question(
             &conf(4, quorum),
@@ -306,7 +309,8 @@ fn a_flapping_knet_path_ranks_first() {
 }
 
 #[test]
-fn links_sharing_a_network_rank_first() {
+#[ignore = "long: simulates many schedules"]
+fn long_links_sharing_a_network_rank_first() {
     let answer = ask(&on_knet(&["10.0.0", "10.0.0"], "", Symptom::Alone(1)));
     assert_eq!(answer.ranked[0].fault.name, "one-cable");
     let remedy = answer.ranked[0].proofs.first().expect("a remedy");

@@ -4,7 +4,7 @@
 
 use std::collections::VecDeque;
 
-use ringwright_node::resource::{Action, LOG_LINES_MAX, Outcome, one_line};
+use ringwright_node::resource::{Action, Execution, LOG_LINES_MAX, Outcome, one_line};
 use tracing::{debug, info, warn};
 
 use super::environment::REASON_PREFIX;
@@ -18,6 +18,8 @@ pub(super) struct AgentLog {
     tag: String,
     is_recurring: bool,
     last: VecDeque<String>,
+    /// The last reason for a failure. It may come after more output than is kept.
+    reason: String,
 }
 
 impl AgentLog {
@@ -26,6 +28,7 @@ impl AgentLog {
             tag: format!("{}({})", action.agent.kind, action.resource),
             is_recurring: !action.interval.is_zero(),
             last: VecDeque::new(),
+            reason: String::new(),
         }
     }
 
@@ -35,7 +38,10 @@ impl AgentLog {
         let level = level.filter(|at| line[..*at].split_whitespace().count() <= 4);
         let line = one_line(&line[level.unwrap_or(0)..]);
         let tag = &self.tag;
-        if line.is_empty() || line.starts_with(REASON_PREFIX) {
+        if let Some(reason) = line.strip_prefix(REASON_PREFIX) {
+            return reason.clone_into(&mut self.reason);
+        }
+        if line.is_empty() {
             return;
         }
         // The daemon limits the lines from each place in the program, so talkative monitors have one of their own.
@@ -60,6 +66,10 @@ impl AgentLog {
             log.extend(lines.filter(|line| !line.is_empty()).take(LOG_LINES_MAX));
             log.reverse();
         }
-        Outcome { log, ..outcome }
+        let outcome = Outcome { log, ..outcome };
+        if outcome.execution == Execution::Done && !self.reason.is_empty() {
+            return outcome.because(&self.reason);
+        }
+        outcome
     }
 }

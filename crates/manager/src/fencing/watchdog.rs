@@ -26,9 +26,6 @@ use crate::{Instant, Manager, NodeId};
 /// The lease is only renewed by at least this much.
 const RENEWAL_MIN: Duration = Duration::from_millis(500);
 
-/// The timeout assumed for the watchdog of a node that was never seen, if this one has none: corosync's default.
-const TIMEOUT_DEFAULT: Duration = Duration::from_secs(6);
-
 /// This node's watchdog, and what it guards.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Watchdog {
@@ -85,7 +82,7 @@ impl Manager {
     /// Returns the time that the option sets. It is raised to what this node's timers need: the ring must be able to lose two nodes in a
     /// row before the feeding ends, and a feeding that was allowed may happen a whole timeout later.
     fn configured_promise(&self) -> Option<Duration> {
-        let timeout = self.watchdog.timeout.unwrap_or(TIMEOUT_DEFAULT);
+        let timeout = self.watchdog.timeout.unwrap_or_default();
         let least = Duration::from_secs(((self.fencing.late + timeout) * 2).as_secs() + 1);
         Some(options::watchdog(&self.shared.base)?.max(least))
     }
@@ -287,11 +284,12 @@ impl Manager {
                 "watchdogs only fence where quorum takes more than half of the nodes' votes",
             );
         }
-        let promise = match self.shared.nodes.get(&target) {
-            Some(status) if status.presence != Presence::Unseen => status.watchdog,
-            _ => self.configured_promise(),
-        };
-        promise.ok_or("it has no armed watchdog")
+        match self.shared.nodes.get(&target) {
+            Some(status) if status.presence != Presence::Unseen => {
+                status.watchdog.ok_or("it has no armed watchdog")
+            }
+            _ => Err("the members have never seen it, and so don't know whether it has a watchdog"),
+        }
     }
 
     /// Returns the next state of a fencing that waits for a watchdog.

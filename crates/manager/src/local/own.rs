@@ -67,6 +67,12 @@ impl Manager {
         if let Some(restart) = &outcome.restart_parameters {
             record.allow_reload(&job.action.parameters, restart);
         }
+        // After a cleanup, a resource still runs with the parameters that it was started with.
+        let before = self.own.before.get(&job.action.resource);
+        let before = before.and_then(|history| history.records().get("last_0"));
+        if let Some(before) = before.filter(|_| job.action.is_probe() && outcome.runs()) {
+            record.digests.extend(before.digests.clone());
+        }
         let done = Done {
             resource: job.action.resource.clone(),
             agent: job.action.agent.clone(),

@@ -169,38 +169,14 @@ impl Manager {
         }
         let is_known = self.shared.has_attribute(change);
         let before = matches!(change, Change::Replace { .. }).then(|| self.shared.base.clone());
-        let result = match change {
-            _ if self.is_quorate() => self.shared.change(change),
-            Change::Attribute { node, name, value } if self.may_make(change) => {
-                self.shared.set_attribute(node, name, value.as_deref())
-            }
-            _ => Err(ChangeError::NoQuorum),
-        };
-        let made = result.is_ok();
-        let version = self.shared.base.version();
-        if from == self.me && self.asked.contains_key(&id) {
-            match (result, change) {
-                (Ok(()), Change::Replace { .. }) => {
-                    let progress = AskedProgress::Made {
-                        term: self.shared.base.term(),
-                        version,
-                        at: self.now,
-                    };
-                    if let Some(asked) = self.asked.get_mut(&id) {
-                        asked.progress = progress;
-                    }
-                }
-                (result, _) => self.answer(id, result.map(|()| version)),
-            }
-        }
-        if !made {
+        if !self.make(from, id, change) {
             return;
         }
         self.fencing.notes.on_change(change);
         match change {
             Change::Replace { .. } => {
                 self.own.forget_missing_agents(&self.shared.base);
-                self.event(Event::Configured(version));
+                self.event(Event::Configured(self.shared.base.version()));
             }
             Change::Cleanup { resource, node } => {
                 if node.as_ref().is_none_or(|name| *name == self.own.name) {
@@ -238,6 +214,35 @@ impl Manager {
         let why = self.reason_of(change, before.as_ref());
         self.abandon(why);
         self.store_config();
+    }
+
+    /// Changes the shared state, and answers the caller unless the change has to be stored first. Returns false if it is refused.
+    fn make(&mut self, from: NodeId, id: u64, change: &Change) -> bool {
+        let result = match change {
+            _ if self.is_quorate() => self.shared.change(change),
+            Change::Attribute { node, name, value } if self.may_make(change) => {
+                self.shared.set_attribute(node, name, value.as_deref())
+            }
+            _ => Err(ChangeError::NoQuorum),
+        };
+        let made = result.is_ok();
+        let version = self.shared.base.version();
+        if from == self.me && self.asked.contains_key(&id) {
+            match (result, change) {
+                (Ok(()), Change::Replace { .. }) => {
+                    let progress = AskedProgress::Made {
+                        term: self.shared.base.term(),
+                        version,
+                        at: self.now,
+                    };
+                    if let Some(asked) = self.asked.get_mut(&id) {
+                        asked.progress = progress;
+                    }
+                }
+                (result, _) => self.answer(id, result.map(|()| version)),
+            }
+        }
+        made
     }
 
     /// Returns why a change requires a new plan. `before` is the configuration that it replaced, if any.

@@ -425,17 +425,7 @@ impl Manager {
                         digests: digests.clone(),
                         leased,
                     };
-                    if action.operation == Operation::Stop {
-                        // Whatever the outcome, the resource no longer counts as held.
-                        self.leases.release(&action.resource);
-                    }
-                    if let Some(ended) =
-                        self.local.delay(self.now, &job, delay(action, self.unix()))
-                    {
-                        return self.on_ended(ended);
-                    }
-                    let ended = self.local.push(job);
-                    self.emit(ended);
+                    self.queue_job(job);
                 }
             }
             Work::Cancel {
@@ -481,6 +471,20 @@ impl Manager {
                 }
             }
         }
+    }
+
+    /// Queues the job of a step, unless it is delayed.
+    fn queue_job(&mut self, job: Job) {
+        let action = &job.action;
+        if action.operation == Operation::Stop {
+            // Whatever the outcome, the resource no longer counts as held.
+            self.leases.release(&action.resource);
+        }
+        if let Some(ended) = self.local.delay(self.now, &job, delay(action, self.unix())) {
+            return self.on_ended(ended);
+        }
+        let ended = self.local.push(job);
+        self.emit(ended);
     }
 
     fn forget_record(&mut self, node: NodeId, resource: &str, key: &str) {

@@ -231,7 +231,7 @@ pub fn one_line(text: &str) -> String {
     String::from(&line[..line.floor_char_boundary(REASON_MAX)])
 }
 
-/// Removes terminal escapes and control characters, which XML can't contain.
+/// Removes terminal escapes, changes of direction, and control characters, which XML can't contain.
 fn strip_control(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut chars = text.chars().peekable();
@@ -239,7 +239,9 @@ fn strip_control(text: &str) -> String {
         if c == '\u{1b}' && chars.next_if_eq(&'[').is_some() {
             // Parameters, up to the letter that ends the sequence.
             chars.by_ref().find(|c| matches!(c, '@'..='~'));
-        } else if c == '\n' || !c.is_control() {
+        } else if c == '\n'
+            || !c.is_control() && !matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+        {
             plain.push(c);
         } else {
             plain.push(' ');

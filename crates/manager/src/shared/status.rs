@@ -47,7 +47,7 @@ pub struct NodeStatus {
     pub attributes: BTreeMap<String, String>,
     /// History of each resource.
     pub resources: BTreeMap<String, History>,
-    /// History of running resources from before a cleanup, until they are probed. Only displayed, and never sent.
+    /// History of running resources from before a cleanup, until they are probed. It is never sent.
     #[serde(skip)]
     pub before: BTreeMap<String, History>,
 }

@@ -109,16 +109,12 @@ impl Cluster<'_> {
         let (mut parameters, _) = self.operation_params(rsc, node, &a.task, a.interval_ms);
         let digest = Text::from(digest(&parameters));
         parameters.remove("CRM_meta_timeout");
+        let timeout = timeout.and_then(|ms| u32::try_from(ms).ok());
+        let is_unit = matches!(&*r.class, "systemd" | "service");
         Some(Instructions {
             parameters,
             meta,
-            timeout_ms: timeout.and_then(|ms| u32::try_from(ms).ok()).unwrap_or(
-                if matches!(&*r.class, "systemd" | "service") {
-                    100_000
-                } else {
-                    20_000
-                },
-            ),
+            timeout_ms: timeout.unwrap_or(if is_unit { 100_000 } else { 20_000 }),
             digest,
             cancels: None,
         })

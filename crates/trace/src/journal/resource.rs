@@ -1,6 +1,7 @@
 //! Describes resource events.
 
 use ringwright_node::manager::{Change, Event, Input, Output};
+use ringwright_node::resource::WatchdogLease;
 
 use super::entry::{Detail, EntryBody, Severity};
 
@@ -99,14 +100,7 @@ pub(super) fn output(output: &Output) -> EntryBody {
             "replaces the ticket that revokes its leases".to_owned(),
         )
         .at(Detail::Inputs),
-        Output::Watchdog(None) => {
-            EntryBody::new("watchdog", "feeds its watchdog without a limit".to_owned())
-        }
-        Output::Watchdog(Some(lease)) => EntryBody::new(
-            "watchdog",
-            format!("feeds its watchdog until {}", lease.until),
-        )
-        .at(Detail::Inputs),
+        Output::Watchdog(lease) => watchdog(lease.as_ref()),
         Output::Fence { attempt, request } => {
             let target = request.target.clone().unwrap_or_default();
             let (operation, agent) = (request.operation, &request.agent);
@@ -134,6 +128,17 @@ pub(super) fn output(output: &Output) -> EntryBody {
             EntryBody::new("resource", event.to_string()).severity(severity(event))
         }
     }
+}
+
+fn watchdog(lease: Option<&WatchdogLease>) -> EntryBody {
+    let Some(lease) = lease else {
+        return EntryBody::new("watchdog", "feeds its watchdog without a limit".to_owned());
+    };
+    EntryBody::new(
+        "watchdog",
+        format!("feeds its watchdog until {}", lease.until),
+    )
+    .at(Detail::Inputs)
 }
 
 fn severity(event: &Event) -> Severity {

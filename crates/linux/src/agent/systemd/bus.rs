@@ -4,7 +4,7 @@
 //! `systemctl daemon-reexec` takes systemd off the bus for a while, so a call is repeated until systemd itself answers. The caller sets the
 //! time limit.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -81,7 +81,7 @@ impl Unit {
     }
 }
 
-type Properties = HashMap<String, OwnedVariant>;
+type Properties = BTreeMap<String, OwnedVariant>;
 
 fn take<T: TryFrom<OwnedVariant>>(properties: &mut Properties, name: &str) -> Option<T> {
     properties.remove(name)?.try_into().ok()
