@@ -8,6 +8,19 @@ use crate::schema::{self, KEYS, Obsolete, SECTIONS, SectionKind, join};
 /// Longer names are not checked for misspellings.
 const NAME_BYTES_MAX: usize = 48;
 
+/// Names that people write, and the paths that they mean.
+const MISTAKES: [(&str, &str); 9] = [
+    ("id", "nodelist.node.nodeid"),
+    ("node_id", "nodelist.node.nodeid"),
+    ("hostname", "nodelist.node.name"),
+    ("addr", "nodelist.node.ringN_addr"),
+    ("address", "nodelist.node.ringN_addr"),
+    ("votes", "nodelist.node.quorum_votes"),
+    ("qdevice", "quorum.device"),
+    ("quorum_device", "quorum.device"),
+    ("qnetd", "quorum.device"),
+];
+
 /// How to treat the contents of a section.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Contents {
@@ -132,6 +145,13 @@ fn nearest<'a>(path: &str, known: impl Iterator<Item = &'a str> + Clone) -> Opti
     let (section, name) = path.rsplit_once('.').unwrap_or(("", path));
     if name.len() > NAME_BYTES_MAX {
         return None;
+    }
+    let fits = |meant: &str| meant == "quorum.device" || section == "nodelist.node";
+    let mut mistakes = MISTAKES
+        .iter()
+        .filter(|(written, meant)| *written == name && fits(meant));
+    if let Some(meant) = mistakes.find_map(|(_, meant)| known.clone().find(|it| it == meant)) {
+        return Some(meant);
     }
     // Short names are close to too many others. The intended name may be the longer of the two.
     let allowed = |other: &str| {

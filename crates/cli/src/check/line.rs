@@ -6,12 +6,13 @@ use std::io::{self, Write};
 use anstyle::Style;
 use ringwright_config::Severity;
 use ringwright_config::lint::Finding;
-use ringwright_term::counted;
+use ringwright_term::{counted, width, wrapped};
 
 use super::explain::colour;
 use super::unsupported::Unsupported;
 use super::{Checked, count, draw, sanitized, settings};
 
+const WIDTH: usize = 118;
 const BOLD: Style = Style::new().bold();
 
 /// Prints all findings, the options that ringwright doesn't support, and the counts.
@@ -30,7 +31,7 @@ pub(crate) fn text(out: &mut dyn Write, found: &Checked) -> io::Result<()> {
     summary(out, found, &reported)
 }
 
-/// Merges findings with the same rule and message from several files, in the order of the first.
+/// Merges findings with the same rule and message from several files, and the uses of one unknown key, in the order of the first.
 fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut open: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -39,9 +40,10 @@ fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
         // The findings of a rule are ordered by file.
         match open.get(&key).map(|&index| &mut groups[index]) {
             Some(group)
-                if group
-                    .last()
-                    .is_some_and(|last| last.place().file != found.place().file) =>
+                if found.rule.name == "unknown-key"
+                    || group
+                        .last()
+                        .is_some_and(|last| last.place().file != found.place().file) =>
             {
                 group.push(found);
             }
@@ -54,7 +56,7 @@ fn merged(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     groups
 }
 
-/// Formats a finding: place, problem, remedy and rule name.
+/// Formats a finding: place and problem in a line, and below it the remedy and the rule's name.
 fn line(found: &Checked, together: &[&Finding]) -> String {
     let finding = together[0];
     let place = |finding: &Finding| {
@@ -65,16 +67,28 @@ fn line(found: &Checked, together: &[&Finding]) -> String {
     let places = match together {
         [one] => place(one),
         [one, two] => format!("{}, {}", place(one), place(two)),
+        [one, more @ ..] if more[0].place().file == one.place().file => {
+            format!("{} and {} more", place(one), more.len())
+        }
         [one, more @ ..] => format!("{} and in {} more files", place(one), more.len()),
         [] => String::new(),
     };
     let (rule, message) = (finding.rule, sanitized(&finding.message));
     let (severity, colour) = (rule.severity, colour(rule.severity));
     let remedy = sanitized(finding.help.as_deref().unwrap_or(rule.remedy));
-    format!(
-        "{places}: {colour}{severity}{colour:#}: {BOLD}{message}{BOLD:#}; {remedy} [{}]",
-        rule.name
-    )
+    let lead = format!("{places}: {severity}: ");
+    let columns = width(WIDTH);
+    let message = wrapped(&format!("{lead}{message}"), columns);
+    let message = message.replace('\n', "\n  ");
+    let head = match message.strip_prefix(&lead) {
+        Some(message) => format!("{places}: {colour}{severity}{colour:#}: {BOLD}{message}{BOLD:#}"),
+        None => message,
+    };
+    let remedy = wrapped(
+        &format!("{remedy} [{}]", rule.name),
+        columns.saturating_sub(4),
+    );
+    format!("{head}\n    {}", remedy.replace('\n', "\n    "))
 }
 
 /// Prints the reasons why a ringwright node would not run the files; reasons that apply to several files are merged.

@@ -1,6 +1,7 @@
 //! An even number of votes without a tie breaker.
 
 use super::{Check, Cluster, Findings, Rule, Severity};
+use crate::LineKind;
 
 pub(super) const RULE: Rule = Rule {
     name: "even-votes",
@@ -21,6 +22,16 @@ fn check(cluster: &Cluster, found: &mut Findings) {
         // `two_node` in larger clusters is reported separately.
         let decided =
             options.auto_tie_breaker != 0 || options.device.is_some() || options.two_node != 0;
+        // A misnamed section for the device is reported by itself.
+        let names = cluster.files()[file]
+            .document
+            .lines()
+            .iter()
+            .filter_map(|line| match line.kind {
+                LineKind::Open { name, .. } => Some(cluster.files()[file].document.word(name)),
+                _ => None,
+            });
+        let decided = decided || names.into_iter().any(|name| name.ends_with("device"));
         if config.uses_votequorum() && votes > 0 && votes % 2 == 0 && !decided {
             let half = votes / 2;
             found

@@ -17,6 +17,7 @@ mod consensus_short;
 mod crypto_differs;
 mod detection_fast;
 mod detection_unused;
+mod device_member;
 mod device_refused;
 mod device_votes;
 mod even_votes;
@@ -32,6 +33,7 @@ mod key_readable;
 mod key_short;
 mod knet_value;
 mod last_man_standing;
+mod link_networks;
 mod link_priority;
 mod links_one_network;
 mod log_folder;
@@ -100,6 +102,8 @@ pub(super) const ALL: &[Rule] = &[
     address_special::RULE,
     address_contested::RULE,
     links_one_network::RULE,
+    link_networks::RULE,
+    device_member::RULE,
     link_priority::RULE,
     config_version_differs::RULE,
     nodelist_differs::RULE,

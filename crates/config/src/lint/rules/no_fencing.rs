@@ -7,7 +7,7 @@ pub(super) const RULE: Rule = Rule {
     name: "no-fencing",
     severity: Severity::Info,
     concerns: "every version, with a resource manager on top",
-    summary: "several nodes and no mention of fencing",
+    summary: "`two_node` and no mention of fencing",
     explanation: "corosync knows who is a member, not who has stopped: a node that hangs or is cut off may still hold the \
         floating address or write to shared storage when the others take over. Fencing prevents that. It is configured in the \
         resource manager (Pacemaker's stonith) and not in corosync.conf, so this rule only looks for the word. \
@@ -21,24 +21,12 @@ const WORDS: &[&str] = &["fencing", "fence", "stonith"];
 
 fn check(cluster: &Cluster, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        let nodes = config.nodes.len();
-        if nodes < 2 || mentions(&cluster.files()[file].document) {
-            continue;
-        }
-        if config.has_two_node() {
+        // With a majority, the file gives no reason to doubt that fencing is set up.
+        if config.has_two_node() && !mentions(&cluster.files()[file].document) {
+            let message = "with `two_node`, only fencing keeps both sides of a split from acting";
             found
-                .at(
-                    file,
-                    config.place("quorum.two_node"),
-                    "no mention of fencing, and with `two_node` nothing else keeps both sides of a split from acting",
-                )
+                .at(file, config.place("quorum.two_node"), message)
                 .label("both sides stay quorate");
-        } else {
-            found.at(
-                file,
-                config.place("nodelist"),
-                format!("no mention of fencing for these {nodes} nodes"),
-            );
         }
     }
 }
