@@ -86,6 +86,10 @@ const TASKS: &[(&str, &str)] = &[
         "the tests of the crate with unsafe code, under valgrind",
     ),
     (
+        "unseen",
+        "measure `explain` on faults that are drawn at random; record or score",
+    ),
+    (
         "watchdog",
         "self-fencing by softdog in three virtual machines",
     ),

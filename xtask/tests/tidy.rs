@@ -86,9 +86,10 @@ fn packages_have_only_allowed_dependencies() {
             "cib totem knet node config ringwright term sims trace explain",
         ),
         ("trace", "totem knet node ringwright term sims"),
+        ("logs", "config term"),
         (
             "explain",
-            "totem knet node config ringwright term sims trace",
+            "logs totem knet node config ringwright term sims trace",
         ),
         ("sims", "totem knet node config ringwright placement"),
         ("benches", "totem knet node placement sims"),

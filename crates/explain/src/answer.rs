@@ -25,6 +25,8 @@ pub(crate) enum Confidence {
     Likely,
     /// One of several explanations.
     Possible,
+    /// The next best to the answer before it, whose check tells the two apart.
+    Rival,
 }
 
 impl Confidence {
@@ -32,7 +34,7 @@ impl Confidence {
         match self {
             Self::Certain => "certain",
             Self::Likely => "likely",
-            Self::Possible => "possible",
+            Self::Possible | Self::Rival => "possible",
         }
     }
 }
@@ -57,7 +59,19 @@ pub(crate) struct Answer {
 impl Answer {
     /// Writes the five parts, each on a line if the terminal is wide enough; with `verbose`, further details.
     pub(crate) fn write(&self, out: &mut dyn Write, verbose: bool) -> io::Result<()> {
+        self.write_beside(None, out, verbose)
+    }
+
+    fn write_beside(
+        &self,
+        rival: Option<&Self>,
+        out: &mut dyn Write,
+        verbose: bool,
+    ) -> io::Result<()> {
         part(out, "Cause", &self.cause, BOLD)?;
+        if let Some(rival) = rival {
+            part(out, "Or", &rival.cause, Style::new())?;
+        }
         part(out, "Check", &self.check, COMMAND)?;
         part(out, "Do", &self.remedy, Style::new())?;
         part(out, "Sure", self.confidence.text(), Style::new())?;
@@ -67,6 +81,20 @@ impl Answer {
         }
         Ok(())
     }
+}
+
+/// Writes the first answer with its rival, and the causes of the others.
+pub(crate) fn all(out: &mut dyn Write, answers: &[Answer], verbose: bool) -> io::Result<()> {
+    let Some((first, rest)) = answers.split_first() else {
+        return Ok(());
+    };
+    let rival = rest.first().filter(|it| it.confidence == Confidence::Rival);
+    first.write_beside(rival, out, verbose)?;
+    others(
+        out,
+        &rest[usize::from(rival.is_some() && !verbose)..],
+        verbose,
+    )
 }
 
 /// Writes the less likely causes: the first few on a line each, or with `verbose` all in full.

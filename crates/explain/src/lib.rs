@@ -14,8 +14,11 @@ mod answer;
 mod cause;
 mod causes;
 mod evidence;
-mod logs;
 mod report;
 mod simulate;
+#[cfg(test)]
+mod tests;
+
+use ringwright_logs as logs;
 
 pub use report::{ExplainArgs, Implementations, run};

@@ -567,3 +567,37 @@ fn unsupported_formats_are_reported() {
         "{summary_text}"
     );
 }
+
+/// Wireshark and dumpcap write this format.
+#[test]
+fn pcapng_shows_the_same() {
+    let classic = std::fs::read(small()).unwrap();
+    let word = |at: usize| u32::from_le_bytes(classic[at..at + 4].try_into().unwrap());
+    let block = |kind: u32, words: &[u32], data: &[u8]| {
+        let mut body: Vec<u8> = words.iter().flat_map(|it| it.to_le_bytes()).collect();
+        body.extend(data);
+        body.resize(body.len().next_multiple_of(4), 0);
+        let len = u32::try_from(body.len() + 12).unwrap().to_le_bytes();
+        [&kind.to_le_bytes()[..], &len, &body, &len].concat()
+    };
+    let mut next = block(0x0a0d_0d0a, &[0x1a2b_3c4d, 1, u32::MAX, u32::MAX], &[]);
+    next.extend(block(1, &[word(20), 0], &[]));
+    let (mut at, unit) = (24, if word(0) == 0xa1b2_c3d4 { 1 } else { 1000 });
+    while at < classic.len() {
+        let micros = u64::from(word(at)) * 1_000_000 + u64::from(word(at + 4)) / unit;
+        let [high, low] = [micros >> 32, micros & 0xffff_ffff].map(|it| u32::try_from(it).unwrap());
+        let end = at + 16 + word(at + 8) as usize;
+        next.extend(block(
+            6,
+            &[0, high, low, word(at + 8), word(at + 12)],
+            &classic[at + 16..end],
+        ));
+        at = end;
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, next).unwrap();
+    assert_eq!(
+        text(&decode(&[], file.path()).stdout),
+        text(&decode(&[], &small()).stdout)
+    );
+}

@@ -6,15 +6,18 @@ mod splits;
 use ringwright_config::lint::Cluster;
 
 use self::Kind::{Fault, Reason, Sign};
-use self::Row::{Log, Split};
+use self::Row::{Log, Split, Weighed};
 use self::logs::{
-    device, exchanged, files, flaps, links, loss, network, owner, packets, path, process, quorum,
-    resources, split, twin,
+    device, exchanged, files, flaps, links, network, owner, packets, path, process, quorum,
+    resources, split, twin, weigh,
 };
 use crate::answer::{Answer, Confidence};
 use crate::cause::Cause;
 use crate::evidence::judge::Judge;
 use crate::logs::case::Case;
+use crate::logs::incident::{self, Incident};
+use crate::logs::story::Item;
+use crate::logs::time::Asked;
 use crate::logs::{Facts, Input};
 use crate::simulate;
 
@@ -22,6 +25,8 @@ use crate::simulate;
 enum Row {
     /// In logs or the output of tools, where this rule looks for it.
     Log(Kind, fn(&Case) -> Option<Answer>),
+    /// In logs, where clues for and against several causes are weighed.
+    Weighed(Kind, fn(&Case) -> Vec<Answer>),
     /// In simulations, and perhaps in a capture or a journal.
     Split(splits::Split),
 }
@@ -40,6 +45,7 @@ enum Kind {
 /// All causes. Of two answers with the same confidence, the first explains the other.
 const CATALOGUE: &[Row] = &[
     Log(Reason, files::outdated),
+    Log(Reason, packets::other_version),
     Log(Reason, packets::unreadable),
     Log(Reason, exchanged::rejected),
     Log(Reason, packets::other_sender),
@@ -63,30 +69,25 @@ const CATALOGUE: &[Row] = &[
     Log(Reason, process::died),
     Log(Reason, owner::second_owner),
     Log(Reason, twin::replaced),
+    Weighed(Reason, weigh::faults),
     Log(Reason, network::interface_gone),
-    Log(Reason, network::unplugged),
-    Log(Reason, loss::long_packets),
-    Log(Reason, network::all_apart),
+    Log(Reason, network::unused_link),
     Log(Reason, path::no_link_between),
     Log(Reason, path::no_path),
-    Log(Reason, process::paused),
     Log(Reason, process::stopped),
     Log(Fault, files::reload_refused),
     Log(Reason, process::does_not_start),
     Log(Fault, process::exited),
     Log(Reason, owner::loopback),
-    Log(Sign, process::restarted),
-    Log(Sign, process::vanished),
-    Log(Sign, process::gone),
-    Log(Reason, loss::random_loss),
     Log(Sign, device::voted),
-    Log(Sign, network::cut_off),
+    Log(Sign, network::partition),
     Log(Sign, exchanged::own_links),
     Log(Sign, network::never_there),
+    Log(Fault, flaps::link_was_down),
+    Weighed(Sign, weigh::ring),
+    Log(Fault, weigh::reset),
     Log(Fault, network::one_link),
     Log(Fault, flaps::unstable_link),
-    Log(Fault, loss::late_token),
-    Log(Fault, loss::many_requests),
     Log(Fault, quorum::waits_for_all),
     Log(Sign, network::never_heard),
     Log(Sign, exchanged::links_of_another),
@@ -94,8 +95,6 @@ const CATALOGUE: &[Row] = &[
     Log(Fault, process::no_pacemaker),
     Log(Fault, quorum::too_few_votes),
     Log(Fault, quorum::missing_votes),
-    Log(Sign, network::lost_at_the_end),
-    Log(Sign, flaps::short_absence),
     Log(Fault, resources::no_fence_device),
     Log(Fault, resources::no_coordinator),
     Log(Fault, resources::unfenced),
@@ -104,9 +103,10 @@ const CATALOGUE: &[Row] = &[
     Log(Sign, resources::offline),
     Log(Sign, network::isolated),
     Log(Sign, network::lists_nobody),
-    Log(Sign, network::waits_for_token),
     Log(Fault, process::no_space),
     Log(Fault, process::runs_already),
+    Log(Sign, process::restarted),
+    Weighed(Fault, weigh::suspicions),
     Split(splits::interface_gap::SPLIT),
     Split(splits::late_address::SPLIT),
     Split(splits::second_owner::SPLIT),
@@ -122,7 +122,7 @@ const CATALOGUE: &[Row] = &[
 fn splits() -> impl Iterator<Item = &'static splits::Split> {
     CATALOGUE.iter().filter_map(|row| match row {
         Split(split) => Some(split),
-        Log(..) => None,
+        Log(..) | Weighed(..) => None,
     })
 }
 
@@ -140,23 +140,87 @@ pub(crate) fn judges() -> Vec<(&'static Cause, Judge)> {
     judges
 }
 
+/// Seconds within which an incident is the one that was asked for.
+const NEAR: f64 = 86_400.0;
+
+/// Other incidents that are listed.
+const INCIDENTS_MAX: usize = 12;
+
 /// Returns the causes that logs and outputs show, the most likely one first, and the facts in them. There is no cause if nothing is
-/// wrong. `cluster` holds the corosync.conf files, if there are any.
-pub(crate) fn in_logs(input: Input, cluster: &Cluster) -> (Vec<Answer>, Facts) {
-    let case = &Case::new(input, cluster);
+/// wrong. `cluster` holds the corosync.conf files, if there are any. Of several incidents, the one at `asked` or the latest is explained.
+pub(crate) fn in_logs(
+    input: Input,
+    cluster: &Cluster,
+    asked: Option<Asked>,
+) -> (Vec<Answer>, Facts) {
+    let all = Case::new(input, cluster);
+    let incidents = incident::split(&all);
+    let Some(chosen) = incident::choose(&incidents, asked).filter(|_| incidents.len() > 1) else {
+        return (in_case(&all), Facts::new(&all));
+    };
+    let is_current = asked.is_none() || chosen + 1 == incidents.len();
+    let case = all.during(&incidents[chosen], is_current);
+    let mut facts = Facts::new(&case);
+    let others = incidents
+        .iter()
+        .enumerate()
+        .rev()
+        .filter(|(index, it)| *index != chosen && it.is_trouble());
+    // Slight ones give way, and the rest is listed from the latest on.
+    let mut others: Vec<_> = others.collect();
+    others.sort_by_key(|(_, it)| it.is_slight());
+    facts.story.older_incidents = others.len().saturating_sub(INCIDENTS_MAX);
+    others.truncate(INCIDENTS_MAX);
+    others.sort_by_key(|(index, _)| std::cmp::Reverse(*index));
+    facts.story.is_elsewhen = asked.is_some_and(|it| incidents[chosen].distance(it) > NEAR);
+    let line = |(_, it): (usize, &Incident)| {
+        let first = in_case(&all.during(it, false)).into_iter().next();
+        Item {
+            lead: it.begins.dated(),
+            text: first.map_or_else(|| "Slight trouble; no node was lost.".into(), |it| it.cause),
+        }
+    };
+    facts.story.incident = Some(incidents[chosen].begins.dated());
+    facts.story.other_incidents = others.into_iter().map(line).collect();
+    (in_case(&case), facts)
+}
+
+fn in_case(case: &Case) -> Vec<Answer> {
     let found = CATALOGUE.iter().filter_map(|row| match row {
-        Log(kind, rule) => Some((*kind, rule(case)?)),
+        Log(kind, rule) => Some((*kind, vec![rule(case)?])),
+        Weighed(kind, rule) => Some((*kind, rule(case))),
         Split(_) => None,
     });
-    let mut found: Vec<(Kind, Answer)> = found.collect();
+    let mut found: Vec<(Kind, Vec<Answer>)> = found.collect();
+    let is_certain = |answers: &[Answer]| {
+        answers
+            .iter()
+            .any(|it| it.confidence == Confidence::Certain)
+    };
     let is_known = found
         .iter()
-        .any(|(kind, answer)| *kind == Reason && answer.confidence == Confidence::Certain);
+        .any(|(kind, answers)| *kind == Reason && is_certain(answers));
     found.retain(|(kind, _)| *kind != Sign || !is_known);
-    let mut answers: Vec<Answer> = found.into_iter().map(|(_, answer)| answer).collect();
-    answers.sort_by_key(|answer| answer.confidence);
+    let mut answers: Vec<Answer> = found.into_iter().flat_map(|(_, answers)| answers).collect();
+    rank(&mut answers);
     links::name_ports(case, &mut answers);
-    (answers, Facts::new(case))
+    answers
+}
+
+/// Sorts the answers of all sources by their confidence. A rival stays behind its answer.
+pub(crate) fn rank(answers: &mut Vec<Answer>) {
+    let mut groups: Vec<_> = answers
+        .chunk_by(|_, next| next.confidence == Confidence::Rival)
+        .collect();
+    // Two candidates are likely together.
+    groups.sort_by_key(|group| {
+        if group.len() > 1 {
+            Confidence::Likely
+        } else {
+            group[0].confidence
+        }
+    });
+    *answers = groups.concat();
 }
 
 /// Returns true if the answers explain how the nodelists of these files differ.

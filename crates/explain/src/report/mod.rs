@@ -26,6 +26,7 @@ use ringwright_trace::{decode, html};
 use crate::answer::{self, Answer};
 use crate::causes;
 use crate::evidence::{self, Evidence};
+use crate::logs::time::Asked;
 use crate::logs::{self, Facts, Input};
 use crate::simulate::{self, File, Question};
 use nodes::Nodes;
@@ -34,13 +35,13 @@ use repairs::Repair;
 /// Exit status for files that can't be read or don't describe a cluster.
 const UNUSABLE: u8 = 2;
 
-const NO_FAULT: &str = "Nothing in these files shows a fault. The other nodes' logs may show more.";
-
 /// Command line options.
 #[derive(Debug)]
 pub struct ExplainArgs {
     /// Logs, outputs, a capture, directories, archives and corosync.conf files.
     pub files: Vec<PathBuf>,
+    /// The time of the incident to explain, instead of the latest.
+    pub at: Option<String>,
     /// The observed symptom, such as `alone=master1`.
     pub symptom: Option<String>,
     /// The symptom always occurs.
@@ -142,19 +143,17 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
             "--symptom needs a simulation: add a corosync.conf",
         ));
     }
-    if let Some(width) = input.cut {
-        anstream::eprintln!(
-            "The lines of a log are truncated at column {width}: copy them in full, from `journalctl --no-pager -u corosync`."
-        );
-    }
+    let asked = args.asked()?;
+    warn_of_gaps(&input);
     let mut answers = if has_logs {
         ask::differences(&files, &cluster)
     } else {
         Vec::new()
     };
-    let (found, facts) = causes::in_logs(input, &cluster);
+    let (found, facts) = causes::in_logs(input, &cluster, asked);
     answers.extend(found);
     answers.extend(evidence.iter().flat_map(short::of_evidence));
+    causes::rank(&mut answers);
     let is_shown = has_logs || evidence.is_some();
     let simulates =
         !files.is_empty() && (!is_shown || args.symptom.is_some() || args.html.is_some());
@@ -162,6 +161,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
         // Show them before the simulations, which take longer.
         show_answers(
             &answers,
+            &facts,
             evidence.as_ref().filter(|_| args.verbose),
             args.verbose,
         )?;
@@ -179,7 +179,7 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
         if ranked.is_first_shown {
             answer::others(&mut anstream::stdout().lock(), &ranked.answers[1..], false)?;
         } else {
-            show_answers(&ranked.answers, None, false)?;
+            show_answers(&ranked.answers, &Facts::default(), None, false)?;
         }
         return Ok(status(ranked.starts));
     }
@@ -198,6 +198,19 @@ fn explain(args: &ExplainArgs, input: Input, files: &[ringwright_term::File]) ->
     ))
 }
 
+fn warn_of_gaps(input: &Input) {
+    if let Some(width) = input.cut {
+        anstream::eprintln!(
+            "The lines of a log are truncated at column {width}: copy them in full, from `journalctl --no-pager -u corosync`."
+        );
+    }
+    if input.is_shortened {
+        anstream::eprintln!(
+            "These logs have too many events to keep the oldest: `journalctl --until` selects those."
+        );
+    }
+}
+
 fn is_any_alive(outcome: &Views) -> bool {
     outcome.0.values().any(|view| *view != View::Dead)
 }
@@ -211,14 +224,18 @@ fn status(starts: bool) -> ExitCode {
 }
 
 /// Prints the first answer in five lines, and the causes of the others.
-fn show_answers(answers: &[Answer], evidence: Option<&Evidence>, verbose: bool) -> io::Result<()> {
+fn show_answers(
+    answers: &[Answer],
+    facts: &Facts,
+    evidence: Option<&Evidence>,
+    verbose: bool,
+) -> io::Result<()> {
     let mut out = anstream::stdout().lock();
-    if let Some((first, others)) = answers.split_first() {
-        first.write(&mut out, verbose)?;
-        answer::others(&mut out, others, verbose)?;
-    } else {
-        writeln!(out, "{NO_FAULT}")?;
+    if answers.is_empty() {
+        writeln!(out, "{}", facts.story.without_cause())?;
     }
+    answer::all(&mut out, answers, verbose)?;
+    facts.story.write(&mut out, !answers.is_empty(), verbose)?;
     if let Some(evidence) = evidence {
         writeln!(out)?;
         evidence.write(&mut out)?;
@@ -242,6 +259,16 @@ impl ExplainArgs {
             return Ok(None);
         };
         evidence.map(Some).map_err(unusable)
+    }
+
+    fn asked(&self) -> Result<Option<Asked>, Failure> {
+        let wrong = || {
+            Failure::new("--at takes a time such as `Dec 20 08:07`, `2026-12-20 08:07` or `08:07`")
+        };
+        self.at
+            .as_deref()
+            .map(|text| Asked::parse(text).ok_or_else(wrong))
+            .transpose()
     }
 
     /// Returns true if there is a capture or a journal.

@@ -11,7 +11,7 @@ use ringwright_trace::story::implementation;
 use super::show::{
     causes, changed_files, describe, notes, proof_row, question_text, replay_line, share,
 };
-use super::{Explanation, NO_FAULT, repairs};
+use super::{Explanation, repairs};
 use crate::answer::Answer;
 use crate::logs::Facts;
 
@@ -27,7 +27,15 @@ pub(super) fn write(
     let mut page = Page::new(&title);
     causes_in_short(&mut page, observed);
     if observed.is_empty() && explained.is_empty() {
-        page.text(NO_FAULT);
+        page.text(facts.story.without_cause());
+    }
+    for (heading, items) in facts.story.lists(!observed.is_empty(), false) {
+        page.heading(&heading);
+        let rows: Vec<_> = items
+            .iter()
+            .map(|it| vec![it.lead.clone(), it.text.clone()])
+            .collect();
+        page.table(&["", ""], &rows);
     }
     list_facts(&mut page, facts);
     if !observed.is_empty() && !explained.is_empty() {

@@ -9,7 +9,8 @@ use super::Outcome;
 
 /// Explain why a cluster splits or stops, from its logs, the output of its tools, or its corosync.conf
 ///
-/// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is, and why. Other causes follow.
+/// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is, and why. Unless it is certain, the
+/// check tells the cause from the next best. Logs are split into incidents, and the latest is explained.
 ///
 /// Give what you have, from one node or from all: corosync's log or journal, the output of `corosync-quorumtool`,
 /// `corosync-cfgtool`, `corosync-cmapctl`, `crm_mon`, `pcs status` or `pvecm status`, a directory, or the archive of `crm report` or
@@ -31,7 +32,8 @@ Exit statuses:
   8  a file is refused: no node would start with it
 
 Examples:
-  journalctl -u corosync | ringwright explain -
+  journalctl | ringwright explain -
+  ringwright explain --at 'Dec 20 08:07' n1.journal n2.journal
   ringwright explain n1.log n2.log quorumtool.txt
   ringwright explain corosync.conf
   ringwright explain --symptom alone=master1 --as corosync-2.4.3 corosync.conf
@@ -42,6 +44,9 @@ pub(crate) struct Explain {
     /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input
     #[arg(value_name = "FILE", required_unless_present_any = ["capture", "journal"])]
     files: Vec<PathBuf>,
+    /// Explain the incident nearest to this time, not the latest: `Dec 20 08:07`, `2026-12-20 08:07` or `08:07`
+    #[arg(long, value_name = "TIME")]
+    at: Option<String>,
     /// The observed symptom
     #[arg(long, value_name = "SYMPTOM")]
     symptom: Option<String>,
@@ -57,7 +62,7 @@ pub(crate) struct Explain {
     /// Show every detail: facts, all causes, their shortest schedules, and the remedies with proof
     #[arg(short, long)]
     verbose: bool,
-    /// Capture of the split in pcap format: shows which causes it supports or rules out. With --symptom, those that it rules out are
+    /// Capture of the split in pcap or pcapng format: shows which causes it supports or rules out. With --symptom, those that it rules out are
     /// listed last
     #[arg(long, value_name = "FILE", conflicts_with = "journal")]
     capture: Option<PathBuf>,
@@ -79,6 +84,7 @@ impl Explain {
     pub(crate) fn run(self) -> Outcome {
         ringwright_explain::run(ExplainArgs {
             files: self.files,
+            at: self.at,
             symptom: self.symptom,
             steady: self.steady,
             implementations: self.implementation,

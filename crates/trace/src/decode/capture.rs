@@ -1,4 +1,4 @@
-//! Reads capture files in the classic pcap format, from a file or standard input.
+//! Reads capture files in the pcap or pcapng format, from a file or standard input.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -6,11 +6,12 @@ use std::io::{self, Read};
 use std::path::Path;
 use std::time::Duration;
 
-use pcap_file::pcap::{PcapReadError, PcapReader};
+use pcap_file::DataLink;
 use ringwright_knet::Key;
 use ringwright_term::Failure;
 
 use super::datagram::Datagram;
+use super::frames::Frames;
 use super::knet::{Found, Reader, Reading, Signal};
 use super::link::{Arp, Unreachable};
 use super::packet::{Content, Packets};
@@ -53,8 +54,9 @@ pub enum Item {
 /// from knet's packets.
 pub struct Capture {
     name: String,
-    reader: PcapReader<Box<dyn Read>>,
-    packets: Packets,
+    reader: Frames,
+    /// The parser for the link type of the last frame.
+    packets: (DataLink, Packets),
     knet: Reader,
     /// Remaining items of the last frame.
     waiting: VecDeque<Item>,
@@ -62,32 +64,19 @@ pub struct Capture {
     start: Option<Duration>,
 }
 
-/// Magic number of a pcapng file.
-const PCAPNG: [u8; 4] = [0x0a, 0x0d, 0x0d, 0x0a];
-
 impl Capture {
     /// Opens a file, or standard input for `-`. `key` decrypts packets of knet.
     pub fn open(path: &Path, key: Option<&Key>) -> Result<Self, Failure> {
         let name = path.display().to_string();
         let fail = |why: String| Failure::new(format!("{name}: {why}"));
-        let mut input: Box<dyn Read> = if name == "-" {
+        let input: Box<dyn Read> = if name == "-" {
             Box::new(io::stdin())
         } else {
             Box::new(File::open(path).map_err(|error| fail(error.to_string()))?)
         };
-        let mut magic = [0; 4];
-        input
-            .read_exact(&mut magic)
-            .map_err(|error| fail(format!("not a capture file: {error}")))?;
-        if magic == PCAPNG {
-            return Err(fail(
-                "a pcapng file; `tcpdump -r FILE -w NEW.pcap` converts it to pcap".into(),
-            ));
-        }
-        let input: Box<dyn Read> = Box::new(io::Cursor::new(magic).chain(input));
-        let reader = PcapReader::new(input)
-            .map_err(|error| fail(format!("not a pcap file: {}", describe(&error))))?;
-        let packets = Packets::new(reader.header().datalink).map_err(fail)?;
+        let reader = Frames::open(input).map_err(fail)?;
+        let link = reader.link().unwrap_or(DataLink::ETHERNET);
+        let packets = (link, Packets::new(link).map_err(fail)?);
         Ok(Self {
             name,
             reader,
@@ -116,25 +105,20 @@ impl Capture {
         if let Some(item) = self.waiting.pop_front() {
             return Ok(Some(item));
         }
-        let packet = match self.reader.next_packet() {
-            None => return Ok(None),
-            Some(Ok(packet)) => packet,
-            Some(Err(error)) => {
-                return Err(Failure::new(format!(
-                    "{}: frame {}: {}",
-                    self.name,
-                    self.frames + 1,
-                    describe(&error)
-                )));
-            }
+        let frame = self.frames + 1;
+        let fail = |why| Failure::new(format!("{}: frame {frame}: {why}", self.name));
+        let Some(packet) = self.reader.next().map_err(fail)? else {
+            return Ok(None);
         };
-        self.frames += 1;
-        let frame = self.frames;
+        if packet.link != self.packets.0 {
+            self.packets = (packet.link, Packets::new(packet.link).map_err(fail)?);
+        }
+        self.frames = frame;
         let time = packet
-            .timestamp()
-            .saturating_sub(*self.start.get_or_insert(packet.timestamp()));
-        let cut = packet.data().len() < usize::try_from(packet.orig_len()).unwrap_or(usize::MAX);
-        Ok(Some(match self.packets.push(time, packet.data()) {
+            .time
+            .saturating_sub(*self.start.get_or_insert(packet.time));
+        let cut = packet.data.len() < packet.len as usize;
+        Ok(Some(match self.packets.1.push(time, &packet.data) {
             Ok(Content::Datagram {
                 from,
                 to,
@@ -173,24 +157,9 @@ impl Capture {
             Err(_) if cut => Item::Broken {
                 frame,
                 time,
-                why: format!(
-                    "captured {} of {} bytes",
-                    packet.data().len(),
-                    packet.orig_len()
-                ),
+                why: format!("captured {} of {} bytes", packet.data.len(), packet.len),
             },
             Err(why) => Item::Broken { frame, time, why },
         }))
-    }
-}
-
-/// Formats an error with its source, which the library reports separately.
-fn describe(error: &PcapReadError) -> String {
-    match error {
-        PcapReadError::Io(source) if source.kind() == io::ErrorKind::UnexpectedEof => {
-            "the file ends within it".into()
-        }
-        PcapReadError::Io(source) => source.to_string(),
-        PcapReadError::Validation(error) => error.to_string(),
     }
 }

@@ -5,6 +5,7 @@ mod datagram;
 mod fields;
 mod foreign;
 mod frame;
+mod frames;
 mod knet;
 mod link;
 mod links;

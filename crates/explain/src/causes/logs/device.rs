@@ -210,8 +210,8 @@ fn unexplained(case: &Case) -> Option<Answer> {
     let look = "Read that log; if it has no error, check corosync-qnetd and 5403/tcp.";
     let (what, remedy) = if quorum.is_some_and(|quorum| quorum.is_device_dead) {
         (
-            format!("The quorum device is lost: corosync-qdevice has stopped on {name}."),
-            "Fix what that log names, then start corosync-qdevice.",
+            format!("The quorum device is lost: {name} can't reach its server, or doesn't try."),
+            "Open 5403/tcp on the server; if corosync-qdevice has stopped, start it.",
         )
     } else if with_vote(case, true).is_some() {
         (

@@ -385,14 +385,6 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
         }
         return Some(answer(&name, Confidence::Likely, why));
     }
-    // At its start, knet names every listed node.
-    let named = |host: &Host| -> BTreeSet<u32> {
-        let all = host.log.iter().filter_map(|entry| match entry.event {
-            LogEvent::NoLinks(node) => Some(node),
-            _ => None,
-        });
-        all.chain(host.id).collect()
-    };
     let starts = |host: &&Host| host.has_event(|event| *event == LogEvent::Starts);
     let started: Vec<&Host> = case
         .hosts
@@ -407,7 +399,9 @@ pub(crate) fn unlisted(case: &Case) -> Option<Answer> {
     })?;
     let name = case.host_name(host);
     let why = "At its start corosync names every node that it lists.".to_owned();
-    if has_quorum_with_others(host) {
+    if host.members().is_some_and(|it| it.len() > 1)
+        && host.has_event(|it| *it == LogEvent::Quorate(true))
+    {
         return Some(incomplete_nodelist(&case.host_name(other), &name, why));
     }
     Some(answer(&name, Confidence::Likely, why))
@@ -453,4 +447,17 @@ pub(crate) fn reload_refused(case: &Case) -> Option<Answer> {
         ),
         more: more.to_owned(),
     })
+}
+
+/// Returns the nodes that a host lists: at its start, knet names each of them.
+fn named(host: &Host) -> BTreeSet<u32> {
+    let all = host
+        .log
+        .iter()
+        .take_while(|it| !it.event.is_trouble())
+        .filter_map(|entry| match entry.event {
+            LogEvent::NoLinks(node) => Some(node),
+            _ => None,
+        });
+    all.chain(host.id).collect()
 }

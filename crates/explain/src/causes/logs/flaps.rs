@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::links::{AT_ONCE, are_at_once, gone_for_seconds};
-use super::loss::random_loss;
-use super::path::{no_link_between, no_path};
-use super::process::paused;
+use super::clues::is_unsteady;
+use super::links::{AT_ONCE, are_at_once};
+use super::seen::{stops, time};
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
@@ -16,11 +15,15 @@ use crate::logs::input::{Entry, Place};
 const UNSTABLE_MIN: usize = 2;
 const UNSTABLE_MAX: f64 = 600.0;
 
+/// Seconds from which a single failure of a link is reported.
+const LONG_MIN: f64 = 5.0;
+
 /// A link went down and came up again.
 struct Flap<'a> {
     node: u32,
     link: u8,
     down: &'a Entry,
+    seconds: f64,
     /// The token was lost meanwhile.
     is_token_lost: bool,
 }
@@ -44,11 +47,17 @@ fn flaps(host: &Host) -> Vec<Flap<'_>> {
                 up: true,
             } => {
                 let back = down.remove(&(node, link));
-                flaps.extend(back.map(|(down, is_token_lost)| Flap {
-                    node,
-                    link,
-                    down,
-                    is_token_lost,
+                flaps.extend(back.map(|(down, is_token_lost)| {
+                    Flap {
+                        node,
+                        link,
+                        down,
+                        seconds: entry
+                            .at
+                            .zip(down.at)
+                            .map_or(0.0, |(up, down)| up.since(down)),
+                        is_token_lost,
+                    }
                 }));
             }
             LogEvent::TokenLost => down.values_mut().for_each(|(_, is_lost)| *is_lost = true),
@@ -60,33 +69,55 @@ fn flaps(host: &Host) -> Vec<Flap<'_>> {
     flaps
 }
 
-/// The token was lost with the links to a node, and all came back before a ring without it was formed.
-pub(crate) fn short_absence(case: &Case) -> Option<Answer> {
-    if case.outage.is_some()
-        || random_loss(case)
-            .or_else(|| no_path(case))
-            .or_else(|| no_link_between(case))
-            .or_else(|| paused(case))
-            .is_some()
-    {
+/// A link of one node was down for a while, and works again.
+pub(crate) fn link_was_down(case: &Case) -> Option<Answer> {
+    if is_unsteady(case) || unstable_link(case).is_some() {
         return None;
     }
-    case.hosts.iter().find_map(|host| {
-        let flaps = flaps(host);
-        let lost: Vec<&Flap<'_>> = flaps.iter().filter(|flap| flap.is_token_lost).collect();
-        let nodes: BTreeSet<u32> = lost.iter().map(|flap| flap.node).collect();
-        let place = lost.first()?.down.place;
-        let name = match nodes.first() {
-            Some(node) if nodes.len() == 1 => case.name(*node),
-            _ => case.host_name(host),
-        };
-        Some(gone_for_seconds(case, &name, place))
+    let all = case
+        .hosts
+        .iter()
+        .flat_map(|host| flaps(host).into_iter().map(move |it| (host, it)));
+    let stops = stops(case);
+    let all = all.filter(|(_, it)| stops.iter().all(|(_, at)| (time(it.down) - at).abs() > 3.0));
+    let all: Vec<_> = all
+        .filter(|(_, it)| !it.is_token_lost && it.seconds >= LONG_MIN)
+        .collect();
+    let (host, flap) = all
+        .last()
+        .filter(|_| case.outage.as_ref().is_none_or(|it| it.orderly))?;
+    let ends = |(host, it): &(&Host, Flap<'_>)| (case.host_name(host), case.name(it.node));
+    let (own, peer) = (case.host_name(host), case.name(flap.node));
+    let is_hub = |name: &String| {
+        all.iter()
+            .map(ends)
+            .all(|(one, other)| one == *name || other == *name)
+    };
+    let whose = match (is_hub(&own), is_hub(&peer)) {
+        (true, true) => format!("between {own} and {peer}"),
+        (true, false) => format!("of {own}"),
+        (false, true) => format!("of {peer}"),
+        (false, false) => "of several nodes".to_owned(),
+    };
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!(
+            "Nothing has split, but link {} {whose} was down for {:.0} s.",
+            flap.link, flap.seconds
+        ),
+        check: "ip -s link; journalctl -k | grep -i link  # there".to_owned(),
+        remedy: "Find out why before another link fails at the same time.".to_owned(),
+        why: format!(
+            "The ring went on without it ({}).",
+            case.cite(flap.down.place)
+        ),
+        more: String::new(),
     })
 }
 
 /// A link goes down and up again and again, and the token is never lost.
 pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
-    if case.outage.is_some() || random_loss(case).is_some() {
+    if case.outage.is_some() || is_unsteady(case) || are_at_once(case) {
         return None;
     }
     // A link has two ends; the faulty one belongs to most of the broken links.
@@ -126,9 +157,6 @@ pub(crate) fn unstable_link(case: &Case) -> Option<Answer> {
     } else {
         case.name(*node)
     };
-    if are_at_once(case) {
-        return Some(gone_for_seconds(case, &name, place));
-    }
     Some(Answer {
         confidence: Confidence::Likely,
         cause: format!("Nothing has split, but link {link} of {name} is unstable."),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ringwright_config::Config;
 
-use crate::answer::{Answer, Confidence};
+use crate::answer::Answer;
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
 use crate::logs::host::Host;
@@ -137,19 +137,4 @@ pub(crate) fn are_at_once(case: &Case) -> bool {
     };
     let is_about = |event: &LogEvent| matches!(event, LogEvent::Link { up: false, .. });
     case.hosts.iter().any(|host| host.has_event(is_about)) && case.hosts.iter().all(of_host)
-}
-
-/// Describes a node that is gone for seconds, with all its links.
-pub(crate) fn gone_for_seconds(case: &Case, name: &str, place: Place) -> Answer {
-    Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{name} was gone for seconds: overloaded, paused or cut off."),
-        check: format!("journalctl -u corosync | grep scheduled; vmstat 1 5  # on {name}"),
-        remedy: "Find the overload, snapshot or bad network there, or raise `token`.".to_owned(),
-        why: format!(
-            "Its links went down at once, and came back ({}).",
-            case.cite(place)
-        ),
-        more: "A daemon that gets too little processor time doesn't always log it.".to_owned(),
-    }
 }

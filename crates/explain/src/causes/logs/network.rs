@@ -2,78 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::device::voted;
+use super::clues::is_unsteady;
 use super::links::{Works, links, ping, port};
-use super::loss::random_loss;
 use super::path::no_link_between;
-use super::process::{came_back, is_last_running, not_running};
-use super::quorum::sides;
 use crate::answer::{Answer, Confidence};
-use crate::logs::case::{Case, Loss, Outage, TOGETHER, losses};
+use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
-use crate::logs::host::Host;
-use crate::logs::input::{Entry, Place};
-use crate::logs::tools::Links;
-
-/// Returns true if the log of a node shows that it lost the others and went on.
-pub(crate) fn runs_alone(host: &Host, node: u32) -> bool {
-    losses(host)
-        .iter()
-        .any(|loss| loss.members.contains(&node) && loss.members.len() <= loss.left.len())
-}
-
-/// A node lost its carrier or its address, and waits for it.
-pub(crate) fn unplugged(case: &Case) -> Option<Answer> {
-    let (host, entry) = case.hosts.iter().find_map(|host| {
-        let lost = host
-            .entries(|event| *event == LogEvent::Unplugged)
-            .next_back()?;
-        Some((host, lost))
-    })?;
-    let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Certain,
-        cause: format!("{name} lost its cable, or the address of its interface."),
-        check: format!("ip -br link; ip -br addr  # on {name}"),
-        remedy: "Plug it in, or repair the interface: it joins by itself then.".to_owned(),
-        why: format!("Its log says so ({}).", case.cite(entry.place)),
-        more: "A second link with a cable and a switch of its own prevents this.".to_owned(),
-    })
-}
-
-/// Minimum time without a token, in milliseconds, that is more than a short disturbance.
-const SILENCE_MIN: f64 = 10_000.0;
-
-/// A log ends while its node still waits for the token.
-pub(crate) fn waits_for_token(case: &Case) -> Option<Answer> {
-    let (host, entry, silence) = case.hosts.iter().find_map(|host| {
-        let is_about = |event: &LogEvent| {
-            matches!(
-                event,
-                LogEvent::NoToken(_) | LogEvent::Ring { .. } | LogEvent::Ended(_)
-            )
-        };
-        let last = host.entries(is_about).next_back()?;
-        match last.event {
-            LogEvent::NoToken(silence) if silence >= SILENCE_MIN => {
-                Some((host, last, silence / 1000.0))
-            }
-            _ => None,
-        }
-    })?;
-    let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Possible,
-        cause: format!("{name} reaches others, but not with all packets."),
-        check: "corosync-cfgtool -n  # on each node: is `mtu:` the same?".to_owned(),
-        remedy: "Fix the MTU of the path between them, or the firewall of one node.".to_owned(),
-        why: format!(
-            "It had waited {silence:.0} s for the token ({}).",
-            case.cite(entry.place)
-        ),
-        more: "`knet_mtu: 1200` in the `totem` section avoids long packets.".to_owned(),
-    })
-}
+use crate::logs::input::Place;
 
 /// corosync itself reports that it finds no other node.
 pub(crate) fn isolated(case: &Case) -> Option<Answer> {
@@ -112,96 +47,12 @@ pub(crate) fn interface_gone(case: &Case) -> Option<Answer> {
     })
 }
 
-/// All nodes lost one another at the same time.
-pub(crate) fn all_apart(case: &Case) -> Option<Answer> {
-    let outage = case.outage.as_ref().filter(|outage| !outage.orderly)?;
-    if case.nodes.len() < 3 || random_loss(case).is_some() {
-        return None;
-    }
-    let last = case.hosts.iter().filter_map(|host| {
-        let loss = losses(host).pop()?;
-        let is_same = loss
-            .entry
-            .at
-            .zip(outage.at)
-            .is_none_or(|(at, lost)| at.since(lost).abs() <= TOGETHER);
-        (is_same && !loss.orderly && !loss.are_back).then_some((host, loss))
-    });
-    let last: Vec<_> = last.collect();
-    let is_alone =
-        |loss: &Loss<'_>| loss.members.len() == 1 && loss.left.len() + 1 == case.nodes.len();
-    // The last node's view follows from those of the others.
-    if last.len() + 1 < case.nodes.len() || !last.iter().all(|(_, loss)| is_alone(loss)) {
-        return None;
-    }
-    let places: Vec<String> = last
-        .iter()
-        .take(2)
-        .map(|(_, loss)| case.cite(loss.entry.place))
-        .collect();
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: "All nodes lost one another at once: what they share has failed.".to_owned(),
-        check: "ip -br link; nft list ruleset  # on each node: the same on all?".to_owned(),
-        remedy: "Repair the switch, VLAN or firewall rule that all of them use.".to_owned(),
-        why: format!("Each reports all others as lost ({}).", places.join(", ")),
-        more: "Several links through one switch or one card fail together. Give the second link a switch of its own.".to_owned(),
-    })
-}
-
-/// A node has lost the network, but runs.
-pub(crate) fn cut_off(case: &Case) -> Option<Answer> {
-    let outage = case.outage.as_ref().filter(|outage| !outage.orderly)?;
-    if never_there(case)
-        .or_else(|| no_link_between(case))
-        .or_else(|| all_apart(case))
-        .or_else(|| voted(case))
-        .is_some()
-        || is_last_running(case, outage)
-        || outage.at.is_none() && sides(case).len() > 2
-    {
-        return None;
-    }
-    if outage.is_mutual && outage.outside.len() == 1 {
-        return Some(one_of_two(case, outage));
-    }
-    if let Some(answer) = partition(case, outage) {
-        return Some(answer);
-    }
-    let alone: Vec<&Host> = outage
-        .outside
-        .iter()
-        .filter_map(|node| case.host(*node))
-        .collect();
-    let runs = outage.outside.iter().zip(&alone).any(|(node, host)| {
-        runs_alone(host, *node) || shows_itself_only(host) || is_deaf(case, host)
-    });
-    if !runs {
-        return lost(case, outage);
-    }
-    let name = case.list(outage.outside.iter().copied());
-    if outage.is_unclear && case.hosts.len() == 1 {
-        let why = format!("All others are missing ({}).", case.cite(outage.place));
-        let more = "The output of another node tells which side is at fault.";
-        return Some(reaches_nobody(&name, why, more));
-    }
-    let (both, more) = on_links(case, outage);
-    let ping = ping(case, *outage.outside.first()?);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{name} was cut off from the network{both}."),
-        check: format!("{ping}  # from another node; `ip -br addr` on {name}"),
-        remedy: "Repair cable, switch port, interface or firewall (5405/udp).".to_owned(),
-        why: format!(
-            "It runs, and reports all others as lost ({}).",
-            case.cite(own_report(&alone).unwrap_or(outage.place))
-        ),
-        more: more.to_owned(),
-    })
-}
-
 /// Two groups of several nodes lost each other.
-fn partition(case: &Case, outage: &Outage) -> Option<Answer> {
+pub(crate) fn partition(case: &Case) -> Option<Answer> {
+    let outage = case
+        .outage
+        .as_ref()
+        .filter(|it| !it.orderly && !is_unsteady(case))?;
     let (small, large) = (
         &outage.outside,
         &(&(&case.nodes - &outage.outside) - &outage.absent),
@@ -254,159 +105,8 @@ fn partition(case: &Case, outage: &Outage) -> Option<Answer> {
     })
 }
 
-/// Describes a node that has lost all others, of which nothing is known.
-fn reaches_nobody(name: &str, why: String, more: &str) -> Answer {
-    Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{name} reaches no other node: it is cut off, or they are off."),
-        check: format!("ip -br link; ip -br addr  # on {name}; then look at the others"),
-        remedy: "Repair its network, or start corosync on the others.".to_owned(),
-        why,
-        more: more.to_owned(),
-    }
-}
-
-/// Returns true if a node still shows a ring that the others have left.
-fn is_deaf(case: &Case, host: &Host) -> bool {
-    host.last_quorum().is_some_and(|(_, quorum)| {
-        let newer = case.newer(quorum);
-        newer.is_some_and(|newer| {
-            quorum
-                .at
-                .zip(newer.at)
-                .is_none_or(|(at, newer)| at >= newer)
-        })
-    })
-}
-
-/// Returns whether several links failed, as a part of the cause, and what that means.
-fn on_links(case: &Case, outage: &Outage) -> (&'static str, &'static str) {
-    if down_links(case, &outage.outside) > 1 {
-        (
-            " on all links",
-            "Both links failed at once, which points to what they share: a switch, a network card, the host.",
-        )
-    } else {
-        (
-            "",
-            "It joins by itself once the path is back. A second link with a switch of its own prevents this.",
-        )
-    }
-}
-
-/// A node is gone, and nothing from itself shows why.
-fn lost(case: &Case, outage: &Outage) -> Option<Answer> {
-    let name = case.list(outage.outside.iter().copied());
-    let ping = ping(case, *outage.outside.first()?);
-    if outage.is_unclear {
-        // A log may show more than a tool.
-        if outage.at.is_none() && never_heard(case).or_else(|| not_running(case)).is_some() {
-            return None;
-        }
-        return Some(Answer {
-            confidence: Confidence::Likely,
-            cause: format!("{name} is off or cut off, or its corosync doesn't run."),
-            check: format!("{ping}; journalctl -u corosync  # on {name}"),
-            remedy: format!("Start {name}, or repair its network. Its log says more."),
-            why: format!("The others have lost it ({}).", case.cite(outage.place)),
-            more: "It may have been stopped in order: whole logs of the others show whether it sent a leave message.".to_owned(),
-        });
-    }
-    if let Some(place) = came_back(case, outage) {
-        return Some(Answer {
-            confidence: Confidence::Likely,
-            cause: format!(
-                "{name} was gone for seconds: paused, overloaded, cut off or restarted."
-            ),
-            check: format!("journalctl -u corosync | grep scheduled; vmstat 1 5  # on {name}"),
-            remedy: "Find the snapshot, overload or bad link there, or raise `token`.".to_owned(),
-            why: format!("It came back by itself ({}).", case.cite(place)),
-            more: "Its own log says more: a pause, a restart, or links that went down.".to_owned(),
-        });
-    }
-    let (both, more) = on_links(case, outage);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{name} lost its network{both}, its power or its corosync."),
-        check: format!("{ping}  # from another node; `ip -br addr` on {name}"),
-        remedy: "Repair cable, switch port, interface or firewall (5405/udp).".to_owned(),
-        why: format!(
-            "The others got no leave message ({}).",
-            case.cite(outage.place)
-        ),
-        more: more.to_owned(),
-    })
-}
-
-/// Two nodes lost each other, and nothing shows which one is at fault.
-fn one_of_two(case: &Case, outage: &Outage) -> Answer {
-    let all = case.list(case.nodes.difference(&outage.absent).copied());
-    Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{all} lost each other: the network or one of them failed."),
-        check: "ip link; uptime  # on both".to_owned(),
-        remedy: "Repair cable, switch or firewall (5405/udp).".to_owned(),
-        why: format!(
-            "Each reports only the other one as lost ({}).",
-            case.cite(outage.place)
-        ),
-        more: if !outage.absent.is_empty() {
-            let absent = case.list(outage.absent.iter().copied());
-            format!("{absent} was missing before. With it, one side would have kept its quorum.")
-        } else if case.has_two_node {
-            "With `two_node`, both may have quorum and run their services, unless one was fenced."
-                .to_owned()
-        } else {
-            "Two nodes can't tell which one is at fault: add a quorum device, and fencing."
-                .to_owned()
-        },
-    }
-}
-
-/// Returns where the log of a lost node says that it lost the others.
-fn own_report(alone: &[&Host]) -> Option<Place> {
-    let losses = alone.iter().flat_map(|host| losses(host));
-    losses.last().map(|loss| loss.entry.place)
-}
-
-fn shows_itself_only(host: &Host) -> bool {
-    let members = host.last_quorum().and_then(|(_, quorum)| quorum.all());
-    let is_unlinked = |(_, links): &(Place, Links)| {
-        !links.works.is_empty() && links.works.values().all(|works| !works)
-    };
-    members.is_some_and(|members| members.len() == 1) || host.links.last().is_some_and(is_unlinked)
-}
-
-/// Returns the largest number of links to one of these nodes that a log reports as down.
-fn down_links(case: &Case, nodes: &BTreeSet<u32>) -> usize {
-    let mut down: BTreeMap<u32, BTreeSet<u8>> = BTreeMap::new();
-    for entry in case.hosts.iter().flat_map(|host| &host.log) {
-        if let LogEvent::Link {
-            node,
-            link,
-            up: false,
-        } = entry.event
-        {
-            down.entry(node).or_default().insert(link);
-        }
-    }
-    nodes
-        .iter()
-        .filter_map(|node| down.get(node))
-        .map(BTreeSet::len)
-        .max()
-        .unwrap_or(0)
-}
-
 /// A node has been alone since its start.
 pub(crate) fn never_there(case: &Case) -> Option<Answer> {
-    case.cache
-        .never_there
-        .get_or_init(|| find_never_there(case))
-        .clone()
-}
-
-fn find_never_there(case: &Case) -> Option<Answer> {
     // Of two nodes, the other one may simply be off.
     if case.nodes.len() < 3 {
         return None;
@@ -420,6 +120,7 @@ fn find_never_there(case: &Case) -> Option<Answer> {
         // A log without its beginning names the others as well.
         let is_about = |event: &LogEvent| matches!(event, LogEvent::Starts | LogEvent::NoLinks(_));
         host.has_event(is_about)
+            && host.entries(|event| *event == LogEvent::Starts).count() < 2
             && host.has_event(|event| matches!(event, LogEvent::Members(_)))
             && losses(host).is_empty()
             && !host.has_event(|event| with_others(event) || has_link(event))
@@ -479,69 +180,6 @@ pub(crate) fn one_link(case: &Case) -> Option<Answer> {
             "The ring keeps working, so only `info` messages mention it. Each link has its own port, here {port}/udp."
         ),
     })
-}
-
-/// A log ends while a node is missing.
-pub(crate) fn lost_at_the_end(case: &Case) -> Option<Answer> {
-    if case.outage.is_some() || random_loss(case).is_some() {
-        return None;
-    }
-    let (host, lost, place) = case.hosts.iter().find_map(|host| {
-        let (lost, place) = unlinked_at_the_end(host)?;
-        let is_later = |entry: &Entry| {
-            entry.event == LogEvent::TokenLost
-                || entry.place > place && matches!(entry.event, LogEvent::NoToken(_))
-        };
-        host.log.iter().any(is_later).then_some((host, lost, place))
-    })?;
-    let why = format!("The log ends when it is lost ({}).", case.cite(place));
-    let is_alone = lost.len() > 1 && lost.len() + 1 >= case.nodes.len();
-    let node = *lost.first()?;
-    if is_alone {
-        let why = format!(
-            "The log ends when all links are down ({}).",
-            case.cite(place)
-        );
-        let more = "The log of another node tells which side is at fault.";
-        return Some(reaches_nobody(&case.host_name(host), why, more));
-    }
-    let (name, ping) = (case.list(lost), ping(case, node));
-    let is_missed = host.has_event(|event| *event == LogEvent::TokenLost);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: if is_missed {
-            format!("{name} is off or cut off, or its corosync doesn't run.")
-        } else {
-            format!("No link to {name} works: it is off or cut off, or it hangs.")
-        },
-        check: format!("{ping}; systemctl status corosync  # on {name}"),
-        remedy: format!("Start {name}, or repair its network. Its log says more."),
-        why,
-        more: String::new(),
-    })
-}
-
-/// Returns the nodes without a working link at the end of a log, and where it names the last one.
-fn unlinked_at_the_end(host: &Host) -> Option<(BTreeSet<u32>, Place)> {
-    let is_about = |event: &LogEvent| {
-        matches!(
-            event,
-            LogEvent::NoLinks(_)
-                | LogEvent::Members(_)
-                | LogEvent::Link { up: true, .. }
-                | LogEvent::Starts
-        )
-    };
-    let last: Vec<(u32, Place)> = host
-        .entries(is_about)
-        .rev()
-        .map_while(|entry| match entry.event {
-            LogEvent::NoLinks(node) => Some((node, entry.place)),
-            _ => None,
-        })
-        .collect();
-    let (_, place) = *last.first()?;
-    Some((last.into_iter().map(|(node, _)| node).collect(), place))
 }
 
 /// Returns true if another link is known: with a single link, the ring would not survive its failure.
@@ -616,6 +254,39 @@ fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
             .unwrap_or(outlier[0]),
     };
     Some((Some(case.name(outlier)), *link, *place))
+}
+
+/// knet has a link to a node, and doesn't use it.
+pub(crate) fn unused_link(case: &Case) -> Option<Answer> {
+    let (node, place) = case.hosts.iter().find_map(|host| {
+        let is_about = |event: &LogEvent| {
+            matches!(
+                event,
+                LogEvent::Link { .. } | LogEvent::NoLinks(_) | LogEvent::Ring { .. }
+            )
+        };
+        let mut last = host.entries(is_about).rev();
+        match (last.next()?, &last.next()?.event) {
+            (entry, LogEvent::Link { node, up: true, .. })
+                if entry.event == LogEvent::NoLinks(*node) =>
+            {
+                Some((*node, entry.place))
+            }
+            _ => None,
+        }
+    })?;
+    let name = case.name(node);
+    Some(Answer {
+        confidence: Confidence::Likely,
+        cause: format!("The link to {name} is up, and yet knet doesn't use it."),
+        check: "corosync-cfgtool -n  # is it `connected`, but not `reachable`?".to_owned(),
+        remedy: "Restart corosync on this node, and upgrade libknet.".to_owned(),
+        why: format!(
+            "It is up, and at once there is no active link ({}).",
+            case.cite(place)
+        ),
+        more: String::new(),
+    })
 }
 
 /// `corosync-cfgtool -n` lists no other node, and nothing else shows why.

@@ -1,9 +1,5 @@
 //! Addresses that lead to the wrong machine, or to a firewall that answers in its place.
 
-use super::links::target;
-use super::loss::random_loss;
-use super::network::runs_alone;
-use super::path::no_path;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::Case;
 use crate::logs::event::LogEvent;
@@ -37,44 +33,7 @@ pub(crate) fn second_owner(case: &Case) -> Option<Answer> {
             }
         }
     }
-    refused(case)
-}
-
-/// A node runs, and yet packets to its address are refused.
-fn refused(case: &Case) -> Option<Answer> {
-    // Those faults make links go down early, too.
-    if random_loss(case).or_else(|| no_path(case)).is_some() {
-        return None;
-    }
-    let outage = case
-        .outage
-        .as_ref()
-        .filter(|outage| outage.outside.len() == 1 && !outage.orderly)?;
-    let node = *outage.outside.first()?;
-    // A paused process also left the other nodes without an answer.
-    let paused = |event: &LogEvent| matches!(event, LogEvent::Paused(_));
-    let runs = case
-        .host(node)
-        .is_some_and(|host| runs_alone(host, node) && !host.has_event(paused));
-    let (_, place) = case
-        .refuses(node)
-        .filter(|(is_refused, _)| *is_refused && runs)?;
-    let why = format!(
-        "It runs, and yet a host refuses packets for it ({}).",
-        case.cite(place)
-    );
-    let name = case.name(node);
-    let address = target(case, Some(node));
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("A firewall rejects packets to {name}, or another machine has its address."),
-        check: format!("nft list ruleset; iptables -S  # on {name}: a rule that rejects?"),
-        remedy: "Open 5405/udp there; if it is open, look for the other machine.".to_owned(),
-        why,
-        more: format!(
-            "`ip neigh show {address}` on another node and `ip link` on {name} must show the same hardware address."
-        ),
-    })
+    None
 }
 
 /// The name of a node leads to its loopback interface.

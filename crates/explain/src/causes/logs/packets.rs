@@ -55,7 +55,9 @@ fn dropped<'a>(
                     if count == 0 {
                         found.first = entry.place;
                     }
-                    count += 1;
+                    // ringwright logs many packets in one line.
+                    let is_summary = matches!(entry.event, LogEvent::Unreadable { port: None, .. });
+                    count += if is_summary { DROPPED_MIN } else { 1 };
                     if let Some(sender) = sender {
                         let shortest = found.senders.entry(sender).or_insert(len);
                         *shortest = len.min(*shortest).or(*shortest);
@@ -103,9 +105,9 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
         .iter()
         .flat_map(|dropped| dropped.senders.keys().copied())
         .collect();
-    let accused = senders
-        .first()
-        .filter(|_| case.nodes.len() > 2 && count_nodes(case, senders.iter().copied()) == 1);
+    let accused = senders.first().filter(|_| {
+        (case.nodes.len() > 2 || all.len() > 1) && count_nodes(case, senders.iter().copied()) == 1
+    });
     let name = |address: &&str| {
         let node = case.node_of(address);
         node.map_or_else(|| (*address).to_owned(), |node| case.name(node))
@@ -113,6 +115,37 @@ fn outlier(case: &Case, all: &[Dropped<'_>]) -> (Option<String>, bool) {
     let outage = case.outage.as_ref().filter(|outage| !outage.is_mutual);
     let outside = || Some(case.list(outage?.outside.iter().copied()));
     (accused.map(name).or_else(outside), false)
+}
+
+/// A node runs a version of corosync whose packets this one can't read.
+pub(crate) fn other_version(case: &Case) -> Option<Answer> {
+    let (host, place, sender, guess) = case.hosts.iter().find_map(|host| {
+        host.log.iter().rev().find_map(|entry| match &entry.event {
+            LogEvent::OtherVersion { sender, guess } => {
+                Some((host, entry.place, sender.as_deref(), guess))
+            }
+            _ => None,
+        })
+    })?;
+    let name = |address: &str| {
+        case.node_of(address)
+            .map_or_else(|| address.to_owned(), |node| case.name(node))
+    };
+    let (sender, host) = (
+        sender.map_or_else(|| "Another node".to_owned(), name),
+        case.host_name(host),
+    );
+    Some(Answer {
+        confidence: Confidence::Certain,
+        cause: format!("{sender} runs {guess}, which can't be in a ring with that of {host}."),
+        check: "corosync -v  # on all nodes".to_owned(),
+        remedy: "Upgrade all nodes to corosync 3, and restart them together.".to_owned(),
+        why: format!(
+            "Its packets have that version's form ({}).",
+            case.cite(place)
+        ),
+        more: "If it belongs to another cluster, give that one another `mcastport`.".to_owned(),
+    })
 }
 
 /// A node and the others can't read each other's packets.
@@ -123,15 +156,22 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
         LogEvent::OtherDigest => Some((None, None)),
         _ => None,
     });
-    let place = case.cite(all.first()?.first);
+    // corosync 2 also finds the digest of another version's packets wrong.
+    let place = case.cite(all.first().filter(|_| other_version(case).is_none())?.first);
+    let has_senders = all.iter().any(|it| !it.senders.is_empty());
     let (outlier, is_in_log) = outlier(case, &all);
     // A host that reads nobody's packets may differ itself.
-    let reads_others =
-        |event: &LogEvent| matches!(event, LogEvent::Members(members) if members.len() > 1);
-    let is_backed = is_in_log
-        || all
+    let reads_others = |dropped: &Dropped<'_>| {
+        dropped
+            .host
+            .members()
+            .is_some_and(|members| members.len() > 1)
+    };
+    let is_one_sender = all.len() > 1
+        && all
             .iter()
-            .any(|dropped| dropped.host.has_event(reads_others));
+            .all(|it| it.senders.len() == 1 && it.senders.keys().eq(all[0].senders.keys()));
+    let is_backed = is_in_log || is_one_sender || all.iter().any(reads_others);
     let outlier = outlier.filter(|_| is_backed);
     let difference = difference(case, &all);
     let why = if is_in_log {
@@ -146,7 +186,8 @@ pub(crate) fn unreadable(case: &Case) -> Option<Answer> {
     };
     Some(Answer {
         // Address translation changes ports, too.
-        confidence: if difference == Difference::Transport && !names_transport(&all) { Confidence::Likely } else { Confidence::Certain },
+        // Without a sender, they may come from another cluster or version.
+        confidence: if difference == Difference::Transport && !names_transport(&all) || !has_senders || outlier.is_none() && (all.len() == 1 || case.nodes.len() != 2) { Confidence::Likely } else { Confidence::Certain },
         cause: cause(difference, outlier.as_deref(), is_in_log),
         check: match difference {
             Difference::Key => "sha256sum /etc/corosync/authkey  # on all nodes".to_owned(),
@@ -275,8 +316,9 @@ pub(crate) fn other_sender(case: &Case) -> Option<Answer> {
         _ => format!("The nodes do not agree on the address or `nodeid` of {outlier}."),
     };
     Some(Answer {
-        confidence: Confidence::Certain,
-        cause: what,
+        // A removed node that still runs, or another cluster, causes the same lines.
+confidence: if all.len() > 1 || ids.len() > 1 { Confidence::Certain } else { Confidence::Likely },
+cause: what,
         check: format!("corosync-cmapctl nodelist.; {lookup}  # on all nodes"),
         remedy: "Correct corosync.conf or /etc/hosts where it differs, restart corosync.".to_owned(),
         why,

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::clues::is_unsteady;
 use super::links::{Works, links, ping};
-use super::loss::random_loss;
 use crate::answer::{Answer, Confidence};
 use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
@@ -18,18 +18,11 @@ const SILENCES_MIN: usize = 6;
 
 /// A node doesn't hear another one, but the rest hears both: the same nodes form ring after ring.
 pub(crate) fn no_path(case: &Case) -> Option<Answer> {
-    case.cache
-        .no_path
-        .get_or_init(|| repeated_rings(case))
-        .clone()
-}
-
-fn repeated_rings(case: &Case) -> Option<Answer> {
-    if random_loss(case).is_some() {
+    if is_unsteady(case) {
         return None;
     }
     let rings = case.hosts.iter().filter_map(|host| {
-        let (first, members) = same_rings(host)?;
+        let (first, members) = same_rings(host, case.uses_knet())?;
         let outside: BTreeSet<u32> = case.nodes.difference(members).copied().collect();
         // If no node is outside, the token was lost.
         (members.len() == 1 || !outside.is_empty()).then_some((host, first, outside))
@@ -41,6 +34,14 @@ fn repeated_rings(case: &Case) -> Option<Answer> {
             .filter_map(|host| Some((host, lasting_silence(host)?, BTreeSet::new())));
         silences.next()
     };
+    let told = || {
+        case.hosts.iter().find_map(|host| {
+            host.log.iter().find_map(|entry| match entry.event {
+                LogEvent::HalfHeard(node) => Some((host, entry, BTreeSet::from([node]))),
+                _ => None,
+            })
+        })
+    };
     // The host that lost the fewest nodes is best informed.
     let rings = rings.min_by_key(|(_, _, outside)| {
         if outside.is_empty() {
@@ -49,7 +50,7 @@ fn repeated_rings(case: &Case) -> Option<Answer> {
             outside.len()
         }
     });
-    let (host, entry, outside) = rings.or_else(silences)?;
+    let (host, entry, outside) = told().or(rings).or_else(silences)?;
     let ends = broken_link(case);
     let has_ends = ends.is_some();
     let (what, check) = match (ends, &outside.iter().copied().collect::<Vec<_>>()[..]) {
@@ -143,26 +144,35 @@ fn is_lost_elsewhere(works: &Works, by: u32, node: u32) -> bool {
 }
 
 /// Returns the first of several rings in a row of the same nodes, and these nodes.
-fn same_rings(host: &Host) -> Option<(&Entry, &BTreeSet<u32>)> {
+fn same_rings(host: &Host, is_knet: bool) -> Option<(&Entry, &BTreeSet<u32>)> {
     let rings: Vec<&Entry> = host
         .entries(|event| matches!(event, LogEvent::Ring { .. }))
         .collect();
     // A node that left may have returned at once.
     let is_same = |entry: &&Entry| matches!(&entry.event, LogEvent::Ring { joined, left, .. } if joined == left);
-    let same = rings
-        .windows(SAME_RINGS_MIN)
-        .find(|all| all.iter().all(is_same))?;
+    // Without links, one is enough if it comes well after a loss: the log ends with such rings, or the token was late in between.
+    let mut twos = rings.windows(2).enumerate().filter(|_| !is_knet);
+    let last = twos.find_map(|(index, two)| {
+        let is_loss = matches!(&two[0].event, LogEvent::Ring { joined, left, .. } if joined.is_empty() && !left.is_empty());
+        let is_later = two[1].at.zip(two[0].at).is_some_and(|(at, lost)| at.since(lost) >= 3.0);
+        let mut late = host.entries(|event| matches!(event, LogEvent::NoToken(_)));
+        let goes_on = rings[index + 1..].iter().all(is_same) || late.any(|it| (two[0].place..two[1].place).contains(&it.place));
+        (is_loss && is_later && is_same(&two[1]) && goes_on).then_some(&two[1..])
+    });
+    let mut all = rings.windows(SAME_RINGS_MIN);
+    let same = all.find(|all| all.iter().all(is_same)).or(last)?;
     let mut members = host
         .log
         .iter()
         .rev()
         .filter_map(|entry| match &entry.event {
-            LogEvent::Members(members) if entry.place < same[SAME_RINGS_MIN - 1].place => {
-                Some(members)
-            }
+            LogEvent::Members(members) if entry.place < same[same.len() - 1].place => Some(members),
             _ => None,
         });
-    Some((same[0], members.next()?))
+    let members = members
+        .next()
+        .filter(|it| it.len() > 1 || same.len() >= SAME_RINGS_MIN)?;
+    Some((same[0], members))
 }
 
 /// Returns where a host stops receiving the token, without being alone: it hears other nodes, but not all of them hear it.
@@ -202,10 +212,20 @@ fn unheard(case: &Case, node: u32) -> (String, String) {
         .next()
         .or(case.nodes.first())
         .filter(|next| **next != node);
-    let host = next.and_then(|next| case.host(*next));
-    match host.filter(|host| host.has_event(|event| *event == LogEvent::TokenLost)) {
-        Some(host) => {
-            let deaf = case.host_name(host);
+    let before = case.nodes.range(..node).next_back().or(case.nodes.last());
+    let missed = |node: &u32| {
+        case.host(*node)
+            .is_some_and(|host| host.has_event(|event| *event == LogEvent::TokenLost))
+    };
+    let ends = next.filter(|it| missed(it)).map(|deaf| (*deaf, node));
+    match ends.or_else(|| {
+        Some((
+            node,
+            *before.filter(|_| missed(&node) && next.is_some_and(|it| case.host(*it).is_some()))?,
+        ))
+    }) {
+        Some((deaf, name)) => {
+            let (deaf, name) = (case.name(deaf), case.name(name));
             (
                 format!("{deaf} does not hear {name}; the others hear both."),
                 format!("tcpdump -ni any udp port 5405  # on {deaf}: is {name} missing?"),
@@ -220,14 +240,7 @@ fn unheard(case: &Case, node: u32) -> (String, String) {
 
 /// Two nodes run and hear other nodes, but no link between them works.
 pub(crate) fn no_link_between(case: &Case) -> Option<Answer> {
-    case.cache
-        .no_link_between
-        .get_or_init(|| find_no_link_between(case))
-        .clone()
-}
-
-fn find_no_link_between(case: &Case) -> Option<Answer> {
-    if random_loss(case).or_else(|| no_path(case)).is_some() {
+    if is_unsteady(case) || no_path(case).is_some() {
         return None;
     }
     let in_logs = || unlinked_member(case).or_else(|| half_linked(case));

@@ -2,19 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::loss::random_loss;
 use crate::answer::{Answer, Confidence};
-use crate::logs::case::{Case, Outage, TOGETHER, losses};
+use crate::logs::case::{Case, Outage, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::host::Host;
 use crate::logs::input::{Entry, NO_SPACE, Place, RUNS_ALREADY};
-use crate::logs::time::Moment;
-
-/// A lost node that returns within this many seconds was probably paused, overloaded or restarted.
-const SHORT: f64 = 30.0;
-
-/// Pauses shorter than this, in milliseconds, rarely cost a ring.
-const PAUSE_MIN: f64 = 700.0;
 
 /// Columns of an answer beside the name of a part.
 const TEXT_MAX: usize = 73;
@@ -233,75 +225,28 @@ pub(crate) fn stopped(case: &Case) -> Option<Answer> {
     })
 }
 
-/// Returns a host's longest pause shortly before the outage, with its seconds.
-fn longest_pause<'a>(case: &Case, host: &'a Host) -> Option<(&'a Host, &'a Entry, f64)> {
-    let is_long = |event: &LogEvent| matches!(event, LogEvent::Paused(time) if *time >= PAUSE_MIN || *time <= 0.0);
-    let recent = host
-        .entries(is_long)
-        .filter(|entry| case.is_recent(entry.at, 30.0));
-    let timed = recent.filter_map(|entry| match entry.event {
-        LogEvent::Paused(time) => Some((host, entry, time / 1000.0)),
-        _ => None,
+/// corosync was stopped properly, and is back.
+pub(crate) fn restarted(case: &Case) -> Option<Answer> {
+    let own = case.hosts.iter().find_map(|host| {
+        let stop = host
+            .entries(|event| *event == LogEvent::Stopped)
+            .next_back()?;
+        Some((case.host_name(host), stop.place))
     });
-    timed.max_by(|one, other| one.2.total_cmp(&other.2))
-}
-
-/// The process of a lost node was paused, or those of several nodes at once.
-pub(crate) fn paused(case: &Case) -> Option<Answer> {
-    let all = case
-        .hosts
-        .iter()
-        .filter_map(|host| longest_pause(case, host));
-    let all: Vec<_> = all.collect();
-    let (host, entry, time) = *all.iter().max_by(|one, other| one.2.total_cmp(&other.2))?;
-    // Shorter pauses elsewhere are not the same one.
-    let is_same = |other: &&(&Host, &Entry, f64)| {
-        let apart = entry
-            .at
-            .zip(other.1.at)
-            .map_or(0.0, |(one, other)| one.since(other).abs());
-        other.2 * 2.0 >= time && apart <= TOGETHER
-    };
-    let names: Vec<String> = all
-        .iter()
-        .filter(is_same)
-        .map(|(host, ..)| case.host_name(host))
-        .collect();
-    let name = match names.len() {
-        1 => names[0].clone(),
-        count if count == case.nodes.len() => "All nodes".to_owned(),
-        _ => names.join(", "),
-    };
-    let (was, remedy) = if names.len() > 1 {
-        (
-            "were paused at once,",
-            "Look at what they share: a hypervisor, its storage, a backup.",
-        )
-    } else {
-        (
-            "was paused",
-            "Find the snapshot, migration or overload, or raise `token`.",
-        )
-    };
-    let is_lost = case
-        .outage
-        .as_ref()
-        .is_some_and(|outage| host.id.is_some_and(|id| outage.outside.contains(&id)));
+    let outage = case.outage.as_ref();
+    let left = outage
+        .filter(|it| it.orderly)
+        .map(|it| (case.list(it.outside.iter().copied()), it.place));
+    let (name, place) = own
+        .or(left)
+        .filter(|_| outage.is_none_or(|it| it.orderly) && stopped(case).is_none())?;
     Some(Answer {
-        confidence: match (case.is_over(entry.at), is_lost) {
-            (true, _) => Confidence::Possible,
-            (false, true) => Confidence::Certain,
-            (false, false) => Confidence::Likely,
-        },
-        cause: if time > 0.0 {
-            format!("{name} {was} for up to {time:.1} s.")
-        } else {
-            format!("{name} {was} for a while.")
-        },
-        check: format!("vmstat 1 5  # on {}: `st` is time that its own host took", names.join(", ")),
-        remedy: remedy.to_owned(),
-        why: format!("Its process was not scheduled ({}).", case.cite(entry.place)),
-        more: "`totem { token: }` must be longer than the longest pause, on all nodes; a lost host is then noticed later.".to_owned(),
+        confidence: Confidence::Possible,
+        cause: format!("No fault: corosync was stopped in order on {name}, and started again."),
+        check: format!("journalctl -u corosync; last -x | head  # on {name}"),
+        remedy: "Nothing, if an upgrade, a reboot or an operator did that.".to_owned(),
+        why: format!("It left the ring in order ({}).", case.cite(place)),
+        more: String::new(),
     })
 }
 
@@ -465,164 +410,6 @@ pub(crate) fn no_space(case: &Case) -> Option<Answer> {
     })
 }
 
-/// The daemon exited without a leave message, and was started again.
-pub(crate) fn restarted(case: &Case) -> Option<Answer> {
-    let (host, entry) = case.hosts.iter().find_map(|host| {
-        let last = host
-            .log
-            .iter()
-            .rposition(|entry| entry.event == LogEvent::Starts)?;
-        // The clock may have been set back since: then later lines have earlier times.
-        let start = host.log[last].place;
-        let is_before = |entry: &&Entry| entry.place.file != start.file || entry.place < start;
-        let before: Vec<&Entry> = host.log[..last].iter().filter(is_before).collect();
-        let ended = before.iter().rev().find(|entry| {
-            matches!(
-                entry.event,
-                LogEvent::Starts
-                    | LogEvent::Stopped
-                    | LogEvent::Ended(_)
-                    | LogEvent::Died(_)
-                    | LogEvent::OldFile { .. }
-            )
-        });
-        let is_crash =
-            !before.is_empty() && ended.is_none_or(|entry| entry.event == LogEvent::Starts);
-        (is_crash && case.is_recent(host.log[last].at, 0.0)).then_some((host, &host.log[last]))
-    })?;
-    let name = case.host_name(host);
-    Some(Answer {
-        confidence: Confidence::Likely,
-        cause: format!("{name} crashed or was fenced, and has started again."),
-        check: format!("last -x | head; journalctl -k -b -1 | tail  # on {name}"),
-        remedy: "Find out what stopped it; Pacemaker's log shows fencing.".to_owned(),
-        why: format!(
-            "Its log starts again without a shutdown ({}).",
-            case.cite(entry.place)
-        ),
-        more: "The process alone may have crashed: `coredumpctl list corosync`.".to_owned(),
-    })
-}
-
-/// Returns true if a lost node wrote messages after the loss: a daemon that runs notices it when the others do.
-fn goes_on(case: &Case, host: &Host, node: u32) -> bool {
-    let lost = case.outage.as_ref().and_then(|outage| outage.at);
-    let noticed = case.first_down(node);
-    host.log.iter().any(|entry| {
-        let since = |moment: Option<Moment>| Some(entry.at?.since(moment?));
-        let is_late = since(lost).is_some_and(|time| time > -8.0);
-        is_late && since(noticed).is_none_or(|time| time >= -1.0)
-    })
-}
-
-/// Another cause with the same traces as a dead daemon, a check and a remedy.
-type Doubt = (&'static str, &'static str, &'static str);
-
-const DEAD: Doubt = (
-    "",
-    "systemctl status corosync; journalctl -k; uptime",
-    "Look for `out of memory` or a crash, then start it again there.",
-);
-const SILENT: Doubt = (
-    ", or it hangs",
-    "ps -o stat,cmd -C corosync; journalctl -k; uptime",
-    "State T or D: find what holds it. If it is gone, start it again.",
-);
-const REFUSING: Doubt = (
-    ", or a firewall rejects its packets",
-    "systemctl status corosync; nft list ruleset",
-    "If it is gone, start it again; if it runs, open 5405/udp there.",
-);
-
-/// The daemon is gone without a leave message, but its host is up.
-pub(crate) fn vanished(case: &Case) -> Option<Answer> {
-    if random_loss(case).is_some() {
-        return None;
-    }
-    let outage = case
-        .outage
-        .as_ref()
-        .filter(|outage| !outage.orderly && outage.outside.len() == 1)?;
-    let node = *outage.outside.first()?;
-    let host = case.host(node);
-    let refuses = case.refuses(node);
-    let log = host.filter(|host| !host.log.is_empty());
-    let goes_on = log.is_some_and(|host| goes_on(case, host, node));
-    let is_gone = host.is_some_and(|host| host.no_daemon.is_some());
-    let is_there = host.is_some_and(|host| host.last_quorum().is_some());
-    // The logs would show a member that got lost.
-    let was_there = outage.at.is_some() || case.hosts.iter().all(|host| host.log.is_empty());
-    // A paused node returns as well.
-    let is_back = log.is_none() && came_back(case, outage).is_some();
-    if !was_there
-        || is_back
-        || goes_on
-        || is_there
-        || !(is_gone || log.is_some() || matches!(refuses, Some((true, _))))
-    {
-        return None;
-    }
-    let name = case.name(node);
-    let mut why = Vec::new();
-    if let Some(entry) = log.and_then(|host| host.log.last()) {
-        why.push(format!(
-            "Its log ends in the middle ({}).",
-            case.cite(entry.place)
-        ));
-    }
-    if let Some(place) = host.and_then(|host| host.no_daemon) {
-        why.push(format!(
-            "Its tools find no corosync ({}).",
-            case.cite(place)
-        ));
-    }
-    if let Some((true, place)) = refuses {
-        why.push(format!(
-            "Its host is up: it refused packets at once ({}).",
-            case.cite(place)
-        ));
-    }
-    let confidence = match why.len() {
-        0 | 1 => Confidence::Likely,
-        _ => Confidence::Certain,
-    };
-    let is_dead = is_gone || confidence == Confidence::Certain;
-    let doubt = match (is_dead, log) {
-        (true, _) => DEAD,
-        (false, Some(_)) => SILENT,
-        (false, None) => REFUSING,
-    };
-    let why = why.into_iter().next().unwrap_or_default();
-    Some(death(&name, doubt, confidence, why))
-}
-
-fn death(name: &str, (or, check, remedy): Doubt, confidence: Confidence, why: String) -> Answer {
-    Answer {
-        confidence,
-        cause: format!("corosync died on {name}{or}."),
-        check: format!("{check}  # on {name}"),
-        remedy: remedy.to_owned(),
-        why,
-        more: "Killed, crashed, or the host lost power: it sent no leave message.".to_owned(),
-    }
-}
-
-/// The tools find no corosync on a host whose log shows no end, and no other log shows the loss.
-pub(crate) fn gone(case: &Case) -> Option<Answer> {
-    if vanished(case).is_some() {
-        return None;
-    }
-    let (host, place) = case.hosts.iter().find_map(|host| {
-        let runs = last_of_process(host)?.event == LogEvent::Starts && host.quorum.is_empty();
-        Some((host, host.no_daemon.filter(|_| runs)?))
-    })?;
-    let why = format!(
-        "Its tools find none; its log shows no end ({}).",
-        case.cite(place)
-    );
-    Some(death(&case.host_name(host), DEAD, Confidence::Likely, why))
-}
-
 /// Returns true if tools alone show the outage, and find corosync on one node only.
 pub(crate) fn is_last_running(case: &Case, outage: &Outage) -> bool {
     let without = case.hosts.iter().filter(|host| host.no_daemon.is_some());
@@ -666,15 +453,4 @@ pub(crate) fn not_running(case: &Case) -> Option<Answer> {
         why: format!("Its tools find none ({}).", case.cite(place)),
         more: "If it runs, it finds no other node, or not itself: its log says more, and `ringwright explain` reads it.".to_owned(),
     })
-}
-
-/// Returns where a log shows that the lost nodes soon returned by themselves.
-pub(crate) fn came_back(case: &Case, outage: &Outage) -> Option<Place> {
-    let back = case.hosts.iter().flat_map(|host| &host.log).find(|entry| {
-        let joins =
-            matches!(&entry.event, LogEvent::Ring { joined, .. } if outage.outside.is_subset(joined));
-        let since = outage.at.zip(entry.at).map(|(lost, back)| back.since(lost));
-        joins && since.is_some_and(|since| since > 0.0 && since <= SHORT)
-    });
-    back.map(|entry| entry.place)
 }

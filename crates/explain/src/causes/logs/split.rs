@@ -11,14 +11,6 @@ use crate::logs::input::{Entry, Place};
 use crate::logs::time::Moment;
 use crate::logs::tools::{Quorum, Resources};
 
-/// `two_node` makes one vote enough in a cluster of more than two nodes.
-pub(crate) fn two_node(case: &Case) -> Option<Answer> {
-    case.cache
-        .two_node
-        .get_or_init(|| find_two_node(case))
-        .clone()
-}
-
 /// Returns the remedy for a second side with quorum.
 fn remedy(case: &Case) -> String {
     if case.is_healed() {
@@ -29,7 +21,8 @@ fn remedy(case: &Case) -> String {
     .to_owned()
 }
 
-fn find_two_node(case: &Case) -> Option<Answer> {
+/// `two_node` makes one vote enough in a cluster of more than two nodes.
+pub(crate) fn two_node(case: &Case) -> Option<Answer> {
     let shown: Vec<_> = case.hosts.iter().filter_map(Host::last_quorum).collect();
     let flagged = shown
         .iter()
@@ -282,7 +275,13 @@ pub(crate) fn quorate_side(host: &Host) -> Option<Side> {
         LogEvent::Members(members) => Some(members.clone()),
         _ => None,
     })?;
-    let runs = host.no_daemon.is_none() && last.event == LogEvent::Quorate(true);
+    // A ring that never finishes doesn't log that it has no quorum.
+    let mut ends = host.entries(|event| matches!(event, LogEvent::Ready | LogEvent::Ring { .. }));
+    let is_stuck = ends
+        .next_back()
+        .is_some_and(|it| it.event != LogEvent::Ready)
+        && ends.any(|it| it.event == LogEvent::Ready);
+    let runs = host.no_daemon.is_none() && !is_stuck && last.event == LogEvent::Quorate(true);
     runs.then_some(Side {
         members,
         votes: None,
@@ -354,13 +353,6 @@ pub(crate) fn both_quorate(case: &Case) -> Option<Answer> {
 
 /// Two nodes consider each other offline, and both go on.
 pub(crate) fn two_clusters(case: &Case) -> Option<Answer> {
-    case.cache
-        .two_clusters
-        .get_or_init(|| find_two_clusters(case))
-        .clone()
-}
-
-fn find_two_clusters(case: &Case) -> Option<Answer> {
     if two_node(case).is_some() {
         return None;
     }

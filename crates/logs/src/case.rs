@@ -2,20 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
+use std::path::PathBuf;
 
 use ringwright_config::lint::Cluster;
 use ringwright_config::{Config, Node, Transport};
 
-use super::cache::Cache;
 use super::event::LogEvent;
 use super::host::{self, Host};
 use super::input::{Content, Entry, Input, Place};
+use super::known::Known;
 use super::names::drop_shared;
+use super::notes::{Note, Notes};
 use super::time::Moment;
 use super::tools::Quorum;
 
 /// Logs of one event may differ by this many seconds: each node notices it independently.
-pub(crate) const TOGETHER: f64 = 15.0;
+pub const TOGETHER: f64 = 15.0;
 
 /// Links that go down at least this fraction of the logged silence before the token warning were refused: a running host refuses packets
 /// for a dead process at once. Packets to an unreachable host vanish, which knet notices later: at [`DROPPED`] of that time at most.
@@ -27,47 +29,47 @@ const WHOLE_MIN: f64 = 5.0;
 
 /// Nodes that are separated from the others.
 #[derive(Clone, Debug)]
-pub(crate) struct Outage {
+pub struct Outage {
     /// The smaller side.
-    pub(crate) outside: BTreeSet<u32>,
-    pub(crate) at: Option<Moment>,
-    pub(crate) place: Place,
+    pub outside: BTreeSet<u32>,
+    pub at: Option<Moment>,
+    pub place: Place,
     /// They sent leave messages.
-    pub(crate) orderly: bool,
+    pub orderly: bool,
     /// Nothing shows whether they did.
-    pub(crate) is_unclear: bool,
+    pub is_unclear: bool,
     /// Both sides have the same size, so that the other one may be meant.
-    pub(crate) is_mutual: bool,
+    pub is_mutual: bool,
     /// Nodes that were missing before, according to a log.
-    pub(crate) absent: BTreeSet<u32>,
+    pub absent: BTreeSet<u32>,
 }
 
 /// The input of the rules.
 #[derive(Debug)]
-pub(crate) struct Case {
-    input: Input,
-    pub(crate) hosts: Vec<Host>,
+pub struct Case {
+    paths: Vec<PathBuf>,
+    pub notes: Notes,
+    pub hosts: Vec<Host>,
     names: BTreeMap<u32, String>,
     /// The node of each address.
     addresses: BTreeMap<String, u32>,
     /// The lines of a log are truncated.
-    pub(crate) is_cut: bool,
+    pub is_cut: bool,
     /// A file sets `two_node`.
-    pub(crate) has_two_node: bool,
+    pub has_two_node: bool,
     /// A file, or corosync itself, has a quorum device.
-    pub(crate) has_device: bool,
+    pub has_device: bool,
     /// Links per node in the files; 0 without a nodelist, which was usual before corosync 3, and `None` without files.
     links: Option<usize>,
     /// The corosync.conf files.
-    pub(crate) files: Vec<Config>,
+    pub files: Vec<Config>,
     /// The nodes of the nodelist, or all that are named.
-    pub(crate) nodes: BTreeSet<u32>,
-    pub(crate) outage: Option<Outage>,
-    pub(crate) cache: Cache,
+    pub nodes: BTreeSet<u32>,
+    pub outage: Option<Outage>,
 }
 
 impl Case {
-    pub(crate) fn new(mut input: Input, cluster: &Cluster) -> Self {
+    pub fn new(mut input: Input, cluster: &Cluster) -> Self {
         drop_shared(&mut input);
         let (mut names, mut addresses) = names(&input, cluster);
         let hosts = host::hosts(&mut input, &names);
@@ -96,32 +98,53 @@ impl Case {
                 || options.clone().any(|options| options.device.is_some()),
             is_cut: input.cut.is_some(),
             has_two_node: options.clone().any(|options| options.two_node != 0),
-            input,
-            nodes: names.keys().copied().collect(),
+            paths: input.files,
+            notes: input.notes,
+            nodes: BTreeSet::new(),
             hosts,
             names,
             addresses,
             outage: None,
-            cache: Cache::default(),
         };
-        case.nodes.extend(case.named());
-        for id in &case.nodes {
-            if let Some(address) = generated_from(*id).filter(|_| !case.names.contains_key(id)) {
-                case.names.insert(*id, address.to_string());
-                case.addresses.insert(address.to_string(), *id);
-            }
-        }
-        case.outage = case.in_logs().or_else(|| case.in_tools());
+        case.complete();
         case
     }
 
+    /// Returns the same case with only these hosts and notes.
+    pub(super) fn with(&self, hosts: Vec<Host>, notes: Notes) -> Self {
+        let mut case = Self {
+            paths: self.paths.clone(),
+            notes,
+            hosts,
+            names: self.names.clone(),
+            addresses: self.addresses.clone(),
+            files: self.files.clone(),
+            nodes: BTreeSet::new(),
+            outage: None,
+            ..*self
+        };
+        case.complete();
+        case
+    }
+
+    fn complete(&mut self) {
+        self.nodes = self.names.keys().copied().chain(self.named()).collect();
+        for id in &self.nodes {
+            if let Some(address) = generated_from(*id).filter(|_| !self.names.contains_key(id)) {
+                self.names.insert(*id, address.to_string());
+                self.addresses.insert(address.to_string(), *id);
+            }
+        }
+        self.outage = self.in_logs().or_else(|| self.in_tools());
+    }
+
     /// Returns true if a file gives nodes several links.
-    pub(crate) fn has_links(&self) -> bool {
+    pub fn has_links(&self) -> bool {
         self.links > Some(1)
     }
 
     /// Returns true if a log, a tool or a file shows that the nodes use knet.
-    pub(crate) fn uses_knet(&self) -> bool {
+    pub fn uses_knet(&self) -> bool {
         let is_knet = |event: &LogEvent| {
             matches!(
                 event,
@@ -136,7 +159,7 @@ impl Case {
     }
 
     /// Returns true if there are files, and none has a nodelist.
-    pub(crate) fn lacks_nodelist(&self) -> bool {
+    pub fn lacks_nodelist(&self) -> bool {
         self.links == Some(0)
     }
 
@@ -150,7 +173,7 @@ impl Case {
 
     // --- names -------------------------------------------------------------------------------------------------------------
 
-    pub(crate) fn name(&self, id: u32) -> String {
+    pub fn name(&self, id: u32) -> String {
         self.names
             .get(&id)
             .cloned()
@@ -158,7 +181,7 @@ impl Case {
     }
 
     /// Formats nodes as `n1, n2 and n3`.
-    pub(crate) fn list(&self, ids: impl IntoIterator<Item = u32>) -> String {
+    pub fn list(&self, ids: impl IntoIterator<Item = u32>) -> String {
         let mut names: Vec<String> = ids.into_iter().map(|id| self.name(id)).collect();
         match names.pop() {
             Some(last) if !names.is_empty() => format!("{} and {last}", names.join(", ")),
@@ -167,14 +190,14 @@ impl Case {
     }
 
     /// Returns the first host whose log has an error or a message with these words, and the last such entry.
-    pub(crate) fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
+    pub fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a Host, &'a Entry)> {
         self.hosts.iter().find_map(|host| {
             let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
             Some((host, host.entries(is_it).next_back()?))
         })
     }
 
-    pub(crate) fn host_name(&self, host: &Host) -> String {
+    pub fn host_name(&self, host: &Host) -> String {
         let is_other = |other: &&Host| host.id.is_some() && other.id == host.id;
         let id = host
             .id
@@ -188,28 +211,53 @@ impl Case {
         })
     }
 
-    pub(crate) fn node_of(&self, address: &str) -> Option<u32> {
+    /// Returns the host that wrote a note, if it has events too.
+    pub fn writer(&self, note: &Note) -> Option<&Host> {
+        let is_named = |host: &&Host| host.name.is_some() && host.name == note.host;
+        let is_in_file = |host: &&Host| {
+            (host.name.is_none() || note.host.is_none())
+                && host
+                    .log
+                    .first()
+                    .is_some_and(|it| it.place.file == note.place.file)
+        };
+        self.hosts
+            .iter()
+            .find(is_named)
+            .or_else(|| self.hosts.iter().find(is_in_file))
+    }
+
+    /// Fills in a text about a note.
+    pub fn about(&self, note: &Note, text: &str) -> String {
+        let host = note
+            .host
+            .clone()
+            .or_else(|| Some(self.host_name(self.writer(note)?)));
+        Known::fill(text, host.as_deref().unwrap_or("this node"), &note.text)
+    }
+
+    pub fn node_of(&self, address: &str) -> Option<u32> {
         self.addresses.get(address).copied()
     }
 
-    pub(crate) fn address_of(&self, node: u32) -> Option<&str> {
+    pub fn address_of(&self, node: u32) -> Option<&str> {
         let mut all = self.addresses.iter().filter(|(_, id)| **id == node);
         all.next().map(|(address, _)| address.as_str())
     }
 
-    pub(crate) fn host(&self, node: u32) -> Option<&Host> {
+    pub fn host(&self, node: u32) -> Option<&Host> {
         self.hosts.iter().find(|host| host.id == Some(node))
     }
 
     /// Formats a place as `n1.log:12`.
-    pub(crate) fn cite(&self, place: Place) -> String {
+    pub fn cite(&self, place: Place) -> String {
         format!("{}:{}", self.file(place), place.line)
     }
 
     /// Returns the file of a place: its name, or its path if others have that name.
     fn file(&self, place: Place) -> String {
-        let path = &self.input.files[place.file];
-        let files = self.input.files.iter();
+        let path = &self.paths[place.file];
+        let files = self.paths.iter();
         let same = files.filter(|other| other.file_name() == path.file_name());
         match path.file_name().filter(|_| same.count() == 1) {
             Some(name) => name.to_string_lossy().into_owned(),
@@ -218,7 +266,7 @@ impl Case {
     }
 
     /// Returns all nodes except these.
-    pub(crate) fn others(&self, nodes: &BTreeSet<u32>) -> Vec<u32> {
+    pub fn others(&self, nodes: &BTreeSet<u32>) -> Vec<u32> {
         self.nodes.difference(nodes).copied().collect()
     }
 
@@ -323,7 +371,7 @@ impl Case {
     }
 
     /// Returns a member's output with a newer ring that lacks the node: this one is older, or the node receives nothing any more.
-    pub(crate) fn newer(&self, quorum: &Quorum) -> Option<&Quorum> {
+    pub fn newer(&self, quorum: &Quorum) -> Option<&Quorum> {
         let others = self.hosts.iter().filter_map(Host::last_quorum);
         let mut newer = others
             .map(|(_, other)| other)
@@ -339,13 +387,13 @@ impl Case {
     }
 
     /// Returns true if all nodes are in one ring again, according to the latest output.
-    pub(crate) fn is_healed(&self) -> bool {
+    pub fn is_healed(&self) -> bool {
         let mut shown = self.hosts.iter().filter_map(Host::members).peekable();
         shown.peek().is_some() && shown.all(|members: BTreeSet<u32>| members == self.nodes)
     }
 
     /// Returns true if this was shortly before the outage, or the time of either is unknown.
-    pub(crate) fn is_recent(&self, at: Option<Moment>, seconds: f64) -> bool {
+    pub fn is_recent(&self, at: Option<Moment>, seconds: f64) -> bool {
         let outage = self.outage.as_ref().and_then(|outage| outage.at);
         match (at, outage) {
             (Some(at), Some(outage)) => (-TOGETHER..=seconds).contains(&outage.since(at)),
@@ -354,7 +402,7 @@ impl Case {
     }
 
     /// Returns true if all nodes were in one ring between this and the outage, which therefore has another cause.
-    pub(crate) fn is_over(&self, at: Option<Moment>) -> bool {
+    pub fn is_over(&self, at: Option<Moment>) -> bool {
         let Some((at, lost)) = at.zip(self.outage.as_ref().and_then(|outage| outage.at)) else {
             return false;
         };
@@ -366,20 +414,9 @@ impl Case {
             .any(|ring| ring >= at && lost.since(ring) >= WHOLE_MIN)
     }
 
-    /// Returns when another node first noticed, before the outage, that a link to this one was down.
-    pub(crate) fn first_down(&self, node: u32) -> Option<Moment> {
-        let others = self.hosts.iter().filter(|host| host.id != Some(node));
-        let is_down = move |event: &LogEvent| matches!(event, LogEvent::Link { node: peer, up: false, .. } if *peer == node);
-        let all = others.flat_map(|host| host.entries(is_down));
-        let recent = all.filter(|entry| self.is_recent(entry.at, 20.0));
-        recent
-            .filter_map(|entry| entry.at)
-            .min_by(|one, other| one.0.total_cmp(&other.0))
-    }
-
     /// Returns whether the host of a lost node refused packets of another node, as a running host without the daemon does;
     /// `None` if no log shows when its links went down.
-    pub(crate) fn refuses(&self, node: u32) -> Option<(bool, Place)> {
+    pub fn refuses(&self, node: u32) -> Option<(bool, Place)> {
         let others = self.hosts.iter().filter(|host| host.id != Some(node));
         let mut found: Option<(bool, Place)> = None;
         for host in others {
@@ -396,6 +433,9 @@ impl Case {
                         up: true,
                         ..
                     } if *peer == node => down = None,
+                    LogEvent::Refuses(peer) if *peer == node && self.is_recent(entry.at, 30.0) => {
+                        return Some((true, entry.place));
+                    }
                     LogEvent::NoToken(silence) if self.is_recent(entry.at, 20.0) => {
                         let Some((entry, from, to)) =
                             down.and_then(|down| Some((down, down.at?, entry.at?)))
@@ -490,23 +530,24 @@ fn nodelist(
 }
 
 /// A ring that has lost members.
-pub(crate) struct Loss<'a> {
-    pub(crate) entry: &'a Entry,
-    pub(crate) members: BTreeSet<u32>,
-    pub(crate) left: BTreeSet<u32>,
-    pub(crate) orderly: bool,
+pub struct Loss<'a> {
+    pub entry: &'a Entry,
+    pub members: BTreeSet<u32>,
+    pub left: BTreeSet<u32>,
+    pub orderly: bool,
     /// The log is an excerpt without the messages that would show whether they left in order.
-    pub(crate) is_unclear: bool,
+    pub is_unclear: bool,
     /// They rejoined in this ring.
-    pub(crate) are_back: bool,
+    pub are_back: bool,
 }
 
 /// Returns all rings of a host that lost members.
-pub(crate) fn losses(host: &Host) -> Vec<Loss<'_>> {
+pub fn losses(host: &Host) -> Vec<Loss<'_>> {
     let mut losses: Vec<Loss<'_>> = Vec::new();
     let mut members = BTreeSet::new();
     let mut token_lost = false;
     let lists_members = host.has_event(|event| matches!(event, LogEvent::Members(_)));
+    let is_whole = host.has_event(|event| *event == LogEvent::Ready);
     let is_excerpt = !host.has_event(shows_departures);
     for entry in &host.log {
         match &entry.event {
@@ -517,7 +558,9 @@ pub(crate) fn losses(host: &Host) -> Vec<Loss<'_>> {
                     last.members.clone_from(now);
                 }
             }
-            LogEvent::NoToken(_) | LogEvent::TokenLost => token_lost = true,
+            LogEvent::TokenLost => token_lost = true,
+            // A whole log says if a leave message was missing.
+            LogEvent::NoToken(_) => token_lost |= !is_whole,
             LogEvent::Vanished(nodes) => {
                 let is_it =
                     |last: &&mut Loss<'_>| nodes.is_empty() || !last.left.is_disjoint(nodes);

@@ -6,13 +6,10 @@ use regex::Regex;
 
 use super::time::Moment;
 
-/// Prefix of a corosync message, its subsystem, and the message without its place in the source.
+/// The subsystem of a corosync message, and its place in the source.
 static COROSYNC: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(concat!(
-        r"^(.*?)\[(?:MAIN|SERV|TOTEM|KNET|QUORUM|VOTEQ|CFG|CMAP|SYNC|SYNCV2|CPG|QB|WD|MON|CONFDB|TIMER|IPC|pcmk) *\] ?",
-        r"(?:\w+\.c:\d+ )?(.*)$"
-    ))
-    .expect("a valid expression")
+    Regex::new(r"\[(?:MAIN|SERV|TOTEM|KNET|QUORUM|VOTEQ|CFG|CMAP|SYNC|SYNCV2|CPG|QB|WD|MON|CONFDB|TIMER|IPC|pcmk) *\] ?(?:\w+\.c:\d+ )?")
+        .expect("a valid expression")
 });
 
 /// `host program[pid]: message`.
@@ -33,7 +30,7 @@ static RINGWRIGHT: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Errors of corosync about its file, before its log is open.
-pub(crate) static REFUSED: LazyLock<Regex> = LazyLock::new(|| {
+pub static REFUSED: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(?:parser error: |parse error in config: |Can't read file \S*corosync\.conf)")
         .expect("a valid expression")
 });
@@ -42,24 +39,31 @@ const LEVELS: [&str; 9] = [
     "emerg", "alert", "crit", "error", "warning", "notice", "info", "debug", "trace",
 ];
 
+/// A line of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub file: usize,
+    pub line: usize,
+}
+
 /// A line of a log.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Line<'a> {
-    pub(crate) at: Option<Moment>,
+pub struct Line<'a> {
+    pub at: Option<Moment>,
     /// The host's name, if the line has it.
-    pub(crate) host: Option<&'a str>,
+    pub host: Option<&'a str>,
     /// `corosync`, `kernel`, `pacemaker-fenced`; empty if the line names none.
-    pub(crate) program: &'a str,
+    pub program: &'a str,
     /// The message alone.
-    pub(crate) text: &'a str,
+    pub text: &'a str,
     /// The level is error or above.
-    pub(crate) is_error: bool,
+    pub is_error: bool,
     /// A message of corosync's main program without a level, as in syslog.
-    pub(crate) is_plain: bool,
+    pub is_plain: bool,
 }
 
 impl<'a> Line<'a> {
-    pub(crate) fn parse(line: &'a str) -> Self {
+    pub fn parse(line: &'a str) -> Self {
         let (at, rest) = match Moment::parse(line) {
             Some((at, rest)) => (Some(at), rest),
             None => (None, line),
@@ -72,15 +76,17 @@ impl<'a> Line<'a> {
             is_error: false,
             is_plain: false,
         };
-        if let Some(found) = RINGWRIGHT.captures(rest) {
+        if RINGWRIGHT.is_match(rest)
+            && let Some(found) = RINGWRIGHT.captures(rest)
+        {
             parsed.host = found.get(1).map(|host| host.as_str());
             parsed.program = "ringwrightd";
             parsed.text = found.get(3).map_or("", |text| text.as_str()).trim_end();
             parsed.is_error = &found[2] == "ERROR";
-        } else if let Some(found) = COROSYNC.captures(rest) {
+        } else if let Some(found) = COROSYNC.find(rest) {
             parsed.program = "corosync";
-            parsed.text = found.get(2).map_or("", |text| text.as_str()).trim_end();
-            let head = found.get(1).map_or("", |head| head.as_str());
+            parsed.text = rest[found.end()..].trim_end();
+            let head = &rest[..found.start()];
             parsed.is_plain = rest[head.len()..].starts_with("[MAIN");
             parsed.head(head);
         } else if REFUSED.is_match(rest) {

@@ -11,7 +11,7 @@ use super::tools::pattern;
 
 /// An event of the cluster, from a log message. Nodes are given by id.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum LogEvent {
+pub enum LogEvent {
     /// corosync starts.
     Starts,
     /// corosync has exited by itself; `Some` is the status of a failure.
@@ -72,6 +72,21 @@ pub(crate) enum LogEvent {
         address: String,
         port: Option<u16>,
     },
+    /// A packet of another version of corosync: its sender, if the line names it, and what corosync guesses.
+    OtherVersion {
+        sender: Option<String>,
+        guess: String,
+    },
+    /// The host of this node refuses packets, as it does without a daemon.
+    Refuses(u32),
+    /// The host of this node leaves pings unanswered, so a fast ring gives it up at once.
+    Unpinged(u32),
+    /// This node is heard, but it and another member don't hear each other.
+    HalfHeard(u32),
+    /// The node's link has its carrier and address again.
+    Plugged,
+    /// This node has sent a leave message. [`Change`] takes it.
+    Leaves(u32),
     /// Another program has the port.
     PortTaken,
     /// corosync finds no other node for a long time, and blames the network or a firewall.
@@ -114,7 +129,7 @@ fn compiled<const N: usize>(all: [(&str, Read); N]) -> Table {
 
 /// Messages of corosync and knet. Node ids of 2.x may be derived from the address.
 static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, Read); 36] = [
+    let all: [(&str, Read); 38] = [
         (r"^Totem is unable to form a cluster", |_| {
             Some(LogEvent::Isolated)
         }),
@@ -212,6 +227,20 @@ static MESSAGES: LazyLock<Table> = LazyLock::new(|| {
             r"^Message received from (\S+) has bad magic number \(probably sent by .*Kronosnet",
             |it| Some(LogEvent::OtherTransport(it[1].to_owned())),
         ),
+        (
+            r"(?:^Message received from (\S+) has bad magic number|^Unsupported incoming packet) \(probably sent by (?:unencrypted )?(Corosync [\d.+/x]+)",
+            |it| {
+                let sender = it.get(1).map(|sender| sender.as_str().to_owned());
+                Some(LogEvent::OtherVersion {
+                    sender,
+                    guess: it[2].to_lowercase(),
+                })
+            },
+        ),
+        (
+            r"^Incoming packet has different (?:crypto|hash) type",
+            |_| Some(LogEvent::OtherCipher),
+        ),
         (r"Packet rejected from \[?([^\]\s]+?)\]?:(\d+)", |it| {
             Some(LogEvent::OtherSender {
                 address: it[1].to_owned(),
@@ -306,7 +335,7 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
             Some(LogEvent::Died("the kernel killed it, out of memory".into()))
         }),
         (
-            r"^corosync\.service: Main process exited, code=(killed|dumped), status=(\S+)",
+            r"^(?:corosync|ringwright)\.service: Main process exited, code=(killed|dumped), status=(\S+)",
             |it| {
                 Some(LogEvent::Died(format!(
                     "its process was {} by {}",
@@ -348,7 +377,7 @@ static SURROUNDINGS: LazyLock<Table> = LazyLock::new(|| {
 
 /// Messages of ringwright's own daemon. A line may contain several events.
 static OURS: LazyLock<Table> = LazyLock::new(|| {
-    let all: [(&str, Read); 16] = [
+    let all: [(&str, Read); 23] = [
         (
             r"its config_version (\d+) is older than the cluster's (\d+)",
             |it| {
@@ -363,12 +392,34 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
         (r"^ring \S+: members\[\d+\]: ([\d ]+)", |it| {
             Some(LogEvent::Members(nodes(it, 1)))
         }),
-        (r"^ring \S+: members.*joined\[[1-9]\d*\]: ([\d ]+)", |it| {
+        (r"^ring (\S+): members.*joined\[\d+\]:([\d ]*)", |it| {
             Some(LogEvent::Ring {
-                id: String::new(),
-                joined: nodes(it, 1),
+                id: it[1].to_owned(),
+                joined: nodes(it, 2),
                 left: BTreeSet::new(),
             })
+        }),
+        (r"node (\d+) is alive but not in the ring", |it| {
+            Some(LogEvent::HalfHeard(it[1].parse().ok()?))
+        }),
+        (r"^node (\d+) left$", |it| {
+            Some(LogEvent::Leaves(it[1].parse().ok()?))
+        }),
+        (r"^link \d+ is bound|^the socket is bound", |_| {
+            Some(LogEvent::Plugged)
+        }),
+        (r"the token arrived after (\d+) ms", |it| {
+            Some(LogEvent::NoToken(it[1].parse().ok()?))
+        }),
+        (
+            r"node (\d+).*(?:: its port is closed|refuses datagrams)",
+            |it| Some(LogEvent::Refuses(it[1].parse().ok()?)),
+        ),
+        (r"the host of node (\d+) doesn't answer pings", |it| {
+            Some(LogEvent::Unpinged(it[1].parse().ok()?))
+        }),
+        (r".*No space left on device.*", |it| {
+            Some(LogEvent::Error(it[0].to_owned()))
         }),
         (r"^left\[\d+\]: ([\d ]+)", |it| {
             Some(LogEvent::Ring {
@@ -378,7 +429,7 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
             })
         }),
         (
-            r"^looking for members: (?:the token was lost|the host of node|some (?:nodes )?did not agree)",
+            r"^looking for members: (?:the (?:commit )?token was lost|the host of node|some (?:nodes )?did not agree)",
             |_| Some(LogEvent::TokenLost),
         ),
         (r"this partition has (no )?quorum", |it| {
@@ -433,9 +484,53 @@ fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
         .collect()
 }
 
+/// Puts ringwright's lines about a new ring together, into the events that corosync's would give.
+#[derive(Debug, Default)]
+pub struct Change {
+    left: BTreeSet<u32>,
+    in_order: BTreeSet<u32>,
+}
+
+impl Change {
+    /// Returns the events of a line as they are to be kept.
+    pub fn complete(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
+        match &mut events[..] {
+            [LogEvent::Leaves(node)] => _ = self.in_order.insert(*node),
+            [LogEvent::Ring { id, left, .. }] if id.is_empty() => self.left.append(left),
+            [LogEvent::Members(_), LogEvent::Ring { left, .. }] => {
+                *left = std::mem::take(&mut self.left);
+                let vanished = &*left - &self.in_order;
+                self.in_order.retain(|node| !left.contains(node));
+                events.extend((!vanished.is_empty()).then_some(LogEvent::Vanished(vanished)));
+                return events;
+            }
+            _ => return events,
+        }
+        Vec::new()
+    }
+}
+
 impl LogEvent {
+    /// Returns true if a ring that is well never has this event.
+    pub fn is_trouble(&self) -> bool {
+        match self {
+            Self::Ring { left, .. } => !left.is_empty(),
+            Self::Link { up, .. } | Self::Interface { up, .. } => !up,
+            Self::NoToken(_)
+            | Self::TokenLost
+            | Self::Retransmits(_)
+            | Self::CannotReceive
+            | Self::Paused(_)
+            | Self::Unplugged
+            | Self::InterfaceGone
+            | Self::LongPacketsLost(_)
+            | Self::Isolated => true,
+            _ => false,
+        }
+    }
+
     /// Returns the member that a ring's id names, since corosync 3: the one with the lowest id.
-    pub(crate) fn representative(&self) -> Option<u32> {
+    pub fn representative(&self) -> Option<u32> {
         let Self::Ring { id, .. } = self else {
             return None;
         };
@@ -444,7 +539,7 @@ impl LogEvent {
     }
 
     /// Parses a line; most lines contain no event or one.
-    pub(crate) fn parse(line: &Line<'_>) -> Vec<Self> {
+    pub fn parse(line: &Line<'_>) -> Vec<Self> {
         if let Some(error) = DeviceError::parse(line) {
             return vec![Self::DeviceFails(error)];
         }
@@ -453,13 +548,16 @@ impl LogEvent {
             "ringwrightd" => {
                 let found = OURS
                     .iter()
+                    .filter(|(pattern, _)| pattern.is_match(line.text))
                     .filter_map(|(pattern, read)| read(&pattern.captures(line.text)?));
                 return found.collect();
             }
             _ => &*SURROUNDINGS,
         };
         for (pattern, read) in table {
-            if let Some(found) = pattern.captures(line.text) {
+            if pattern.is_match(line.text)
+                && let Some(found) = pattern.captures(line.text)
+            {
                 return read(&found).into_iter().collect();
             }
         }

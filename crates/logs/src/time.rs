@@ -40,16 +40,18 @@ const MONTHS: [&[&str]; 12] = [
 /// Days before each month of a leap year.
 const DAYS_BEFORE: [u32; 12] = [0, 31, 60, 91, 121, 152, 182, 213, 244, 274, 305, 335];
 
-const YEAR: f64 = 366.0 * 86_400.0;
+const DAY: f64 = 86_400.0;
+const YEAR: f64 = 366.0 * DAY;
 
 /// Seconds since the start of the year: most logs name no year, and times of one cluster are compared with one another only.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
-pub(crate) struct Moment(pub(crate) f64);
+pub struct Moment(pub f64);
 
 impl Moment {
     /// Parses the time at the start of a line, and returns the rest.
-    pub(crate) fn parse(line: &str) -> Option<(Self, &str)> {
-        let (found, month) = if let Some(found) = ISO.captures(line) {
+    pub fn parse(line: &str) -> Option<(Self, &str)> {
+        let (found, month) = if line.starts_with(|it: char| it.is_ascii_digit()) {
+            let found = ISO.captures(line)?;
             let month = number(&found, 1)?.checked_sub(1)?;
             (found, month as usize)
         } else {
@@ -62,8 +64,10 @@ impl Moment {
         let days = DAYS_BEFORE.get(month)? + number(&found, 2)?.saturating_sub(1);
         let hours = days * 24 + number(&found, 3)?;
         let seconds = f64::from((hours * 60 + number(&found, 4)?) * 60 + number(&found, 5)?);
-        let fraction = found.get(6).map_or("0", |digits| digits.as_str());
-        let fraction: f64 = format!("0.{fraction}").parse().unwrap_or(0.0);
+        let fraction = found
+            .get(6)
+            .and_then(|digits| format!("0.{}", digits.as_str()).parse().ok());
+        let fraction: f64 = fraction.unwrap_or(0.0);
         Some((Self(seconds + fraction), &line[found[0].len()..]))
     }
 
@@ -75,8 +79,23 @@ impl Moment {
         }
     }
 
+    /// Formats it as `Dec 20 08:07:56`.
+    pub fn dated(self) -> String {
+        let day = (self.0.rem_euclid(YEAR) / DAY).floor();
+        let month = DAYS_BEFORE
+            .iter()
+            .rposition(|before| f64::from(*before) <= day)
+            .unwrap_or(0);
+        let (first, rest) = MONTHS[month][0].split_at(1);
+        format!(
+            "{}{rest} {:2} {self}",
+            first.to_uppercase(),
+            day - f64::from(DAYS_BEFORE[month]) + 1.0
+        )
+    }
+
     /// Returns the seconds from an earlier moment to this one.
-    pub(crate) fn since(self, earlier: Self) -> f64 {
+    pub fn since(self, earlier: Self) -> f64 {
         self.0 - earlier.0
     }
 }
@@ -97,6 +116,37 @@ impl fmt::Display for Moment {
             minutes / 60 % 24,
             minutes % 60
         )
+    }
+}
+
+/// A time that a reader asks for. It recurs each year, or without a date each day.
+#[derive(Clone, Copy, Debug)]
+pub struct Asked {
+    at: Moment,
+    period: f64,
+}
+
+impl Asked {
+    /// Parses a time as in logs. The seconds, and either the time or the date, may be missing.
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut forms = [("", YEAR), ("Jan 1 ", DAY)].into_iter();
+        forms.find_map(|(date, period)| {
+            let mut texts = ["", ":30", " 23:59:59"]
+                .into_iter()
+                .map(|rest| format!("{date}{}{rest}", text.trim()));
+            let at = texts.find_map(|text| {
+                Moment::parse(&text)
+                    .filter(|(_, rest)| rest.is_empty())
+                    .map(|(at, _)| at)
+            })?;
+            Some(Self { at, period })
+        })
+    }
+
+    /// Returns the seconds between it and a span of time.
+    pub fn distance(self, from: Moment, to: Moment) -> f64 {
+        let after = self.at.since(from).rem_euclid(self.period);
+        (after - to.since(from)).max(0.0).min(self.period - after)
     }
 }
 

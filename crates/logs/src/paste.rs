@@ -81,20 +81,46 @@ fn from_json(line: &str) -> Option<String> {
     Some(format!("{at} {host} {program}[1]: {}", text("MESSAGE")?))
 }
 
-/// Removes `> ` and colours.
-fn unquoted(line: &str) -> Cow<'_, str> {
+/// Replaces what would control a terminal, or change the direction of its text.
+pub(crate) fn printable(text: &str) -> Cow<'_, str> {
+    let is_unsafe = |it: char| {
+        it.is_control() && it != '\t'
+            || matches!(it, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    };
+    if text.contains(is_unsafe) {
+        text.replace(is_unsafe, " ").into()
+    } else {
+        text.into()
+    }
+}
+
+/// Returns the number and the original of syslog's `message repeated 27 times: [ … ]`.
+pub(crate) fn unfolded(line: &str) -> Option<(usize, String)> {
+    let (head, rest) = line.split_once("message repeated ")?;
+    let (count, message) = rest.split_once(" times: [")?;
+    Some((
+        count.parse().ok()?,
+        [head, message.trim_end().trim_end_matches(']')].concat(),
+    ))
+}
+
+/// Removes `> `, colours and control characters.
+pub(crate) fn unquoted(line: &str) -> Cow<'_, str> {
     static COLOUR: LazyLock<Regex> = LazyLock::new(|| pattern("\x1b\\[[0-9;]*[A-Za-z]"));
     if let Some(line) = Some(line)
         .filter(|line| line.starts_with('{'))
         .and_then(from_json)
     {
-        return line.into();
+        return printable(&line).into_owned().into();
     }
-    let mut rest = line;
+    let mut rest = line.trim_start_matches('\u{feff}');
     while let Some(quoted) = rest.strip_prefix('>') {
         rest = quoted.strip_prefix(' ').unwrap_or(quoted);
     }
-    COLOUR.replace_all(rest, "")
+    match COLOUR.replace_all(rest, "") {
+        Cow::Borrowed(plain) => printable(plain),
+        Cow::Owned(plain) => printable(&plain).into_owned().into(),
+    }
 }
 
 /// Joins wrapped lines of a log.

@@ -99,8 +99,8 @@ Dec 22 08:00:28 db2 corosync[7]:   [KNET  ] host: host: {node} has no active lin
     let late =
         "Dec 22 08:00:29 db2 corosync[7]:   [TOTEM ] Token has not been received in 2737 ms\n";
     for (lost, wanted) in [
-        (down(3), "No link to node 3 works"),
-        (down(1) + &down(3), "db2 reaches no other node"),
+        (down(3), "node 3 was cut off"),
+        (down(1) + &down(3), "db2 was cut off"),
     ] {
         let found = text(&format!("{START}{lost}{late}"));
         assert!(first(&found).starts_with(wanted), "{found:#?}");
@@ -291,12 +291,13 @@ fn links_that_fail_at_once_show_overloaded_node() {
             + &link(1, "up", second + 1)
             + &ring
     };
-    for log in [lost(10), START.to_owned() + &lost(10) + &lost(20)] {
+    let often = START.to_owned() + &lost(10) + &lost(20);
+    for (log, wanted) in [
+        (lost(10), "node 3 was paused"),
+        (often, "node 3 gets too little processor time"),
+    ] {
         let found = text(&log);
-        assert!(
-            first(&found).starts_with("node 3 was gone for seconds: overloaded"),
-            "{log}{found:#?}"
-        );
+        assert!(first(&found).starts_with(wanted), "{log}{found:#?}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Faults of real clusters with the expected answers: three hosts with corosync 3.1.7, and messages of older versions.
 
+mod journals;
 mod messages;
 mod misleading;
 
@@ -7,17 +8,17 @@ use std::path::{Path, PathBuf};
 
 use ringwright_config::lint::Cluster;
 
-use super::*;
 use crate::answer::{Answer, Confidence};
+use crate::logs::{Input, read};
 
 fn answers(input: Input, cluster: &Cluster) -> Vec<Answer> {
-    crate::causes::in_logs(input, cluster).0
+    crate::causes::in_logs(input, cluster, None).0
 }
 
 /// Recorded faults, each with the answers to all of its files, to the log of n1 alone, and to that of n3 alone.
 fn faults() -> impl Iterator<Item = (PathBuf, [&'static str; 3])> {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/logs");
-    let lines = include_str!("../../../tests/data/logs/answers.txt").lines();
+    let lines = include_str!("../../tests/data/logs/answers.txt").lines();
     lines
         .filter(|line| !line.starts_with('#'))
         .map(move |line| {
@@ -193,8 +194,8 @@ fn excerpt_proves_nothing_that_it_lacks() {
         lines.flat_map(|line| [line, "\n"]).collect()
     };
     for (log, wanted) in [
-        (grep("ember"), "node 3 is off or cut off"),
-        (grep("[TOTEM"), "node 3 lost its network"),
+        (grep("ember"), "node 3 was cut off"),
+        (grep("[TOTEM"), "node 3 was cut off"),
         (cut(100), "n3 was cut off from the network"),
     ] {
         let found = text(&log);
@@ -267,7 +268,7 @@ fn configuration_without_nodelist_excludes_no_node() {
          Jun 10 08:00:06 a corosync[7]:   [TOTEM ] A new membership (192.168.56.2:92) was formed. Members left: 3232249860\n",
     );
     assert!(
-        first(&found).starts_with("192.168.56.4 lost its network"),
+        first(&found).starts_with("192.168.56.4 was cut off"),
         "{found:#?}"
     );
     let votes = |node: u32, expected: u32| {

@@ -18,10 +18,13 @@ fn explain(fault: &str, ends: &[&str]) -> Vec<Answer> {
     answers(input, &ringwright_term::cluster(&files))
 }
 
-/// Checks the first answer, and that its advice lacks a text.
+/// Checks the first answer or its rival, and that its advice lacks a text.
 fn check(fault: &str, ends: &[&str], wanted: &str, never: &str) {
     let found = explain(fault, ends);
-    let first = found.first().expect("an answer");
+    let rival = found
+        .get(1)
+        .filter(|it| it.confidence == Confidence::Rival && it.cause.starts_with(wanted));
+    let first = rival.or(found.first()).expect("an answer");
     assert!(
         first.cause.starts_with(wanted),
         "{fault} {ends:?}: {found:#?}"
@@ -84,15 +87,10 @@ fn netmtu_does_not_help_knet() {
     check(
         "mtu-knet",
         &["db3.log"],
-        "Long packets to some nodes get lost",
+        "Long packets to some node get lost",
         "`netmtu",
     );
-    check(
-        "mtu-knet",
-        ALL,
-        "Long packets to some nodes get lost",
-        "`netmtu",
-    );
+    check("mtu-knet", ALL, "Long packets to db3 get lost", "`netmtu");
 }
 
 #[test]
@@ -124,18 +122,13 @@ fn link_without_common_end_is_down_everywhere() {
 
 #[test]
 fn links_show_lost_node_before_the_ring_does() {
-    check("both-links-of-one", ALL, "db2 is off or cut off", "cable");
-    check("mtu-tools", ALL, "db3 is off or cut off", "cable");
+    check("both-links-of-one", ALL, "db2 went off", "cable");
+    check("mtu-tools", ALL, "db3 went off", "cable");
 }
 
 #[test]
 fn node_that_all_others_lost_is_no_broken_pair() {
-    check(
-        "cut-logs-end",
-        ALL,
-        "db3 is off or cut off",
-        "both directions",
-    );
+    check("cut-logs-end", ALL, "db3 was cut off", "both directions");
 }
 
 #[test]
@@ -211,7 +204,7 @@ fn errors_of_device_are_no_lost_server() {
         (
             "device-certificates",
             &[".txt"],
-            "The quorum device is lost: corosync-qdevice has stopped",
+            "The quorum device is lost: n1 can't reach its server, or doesn't try",
         ),
     ] {
         check(fault, ends, wanted, "qnetd");
@@ -252,7 +245,7 @@ fn firewall_may_refuse_packets() {
     check(
         "reject",
         &["n2.log"],
-        "corosync died on node 3, or a firewall",
+        "A firewall rejects packets to node 3",
         "crash",
     );
 }
@@ -304,8 +297,8 @@ fn directory_is_no_host() {
 }
 
 #[test]
-fn silent_process_may_hang() {
-    check("frozen", ALL, "corosync died on n3, or it hangs", "crash");
+fn silent_process_is_not_cut_off() {
+    check("frozen", ALL, "corosync died on n3", "cable");
 }
 
 #[test]

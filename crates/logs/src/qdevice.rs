@@ -4,13 +4,13 @@ use super::line::Line;
 
 /// An error and its advice. `{}` is the node's name.
 #[derive(Debug, PartialEq)]
-pub(crate) struct DeviceError {
+pub struct DeviceError {
     /// Parts of the messages that mean it.
     words: &'static [&'static str],
     /// Completes "The quorum device fails on n1: ".
-    pub(crate) cause: &'static str,
-    pub(crate) check: &'static str,
-    pub(crate) remedy: &'static str,
+    pub cause: &'static str,
+    pub check: &'static str,
+    pub remedy: &'static str,
 }
 
 const SETTINGS: &str = "corosync-cmapctl quorum.device  # on all nodes";
@@ -91,7 +91,7 @@ static ERRORS: [DeviceError; 10] = [
 
 impl DeviceError {
     /// Returns the error in a line. In the foreground, the daemon doesn't name itself.
-    pub(crate) fn parse(line: &Line<'_>) -> Option<&'static Self> {
+    pub fn parse(line: &Line<'_>) -> Option<&'static Self> {
         if !matches!(line.program, "" | "corosync-qdevice") {
             return None;
         }

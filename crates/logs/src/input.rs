@@ -1,52 +1,50 @@
-//! Reads files, directories and archives, and recognises their content.
+//! Recognises the content of a text.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufReader, Read};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use regex::Regex;
-use ringwright_term::STDIN;
 
-use super::event::LogEvent;
+use super::event::{Change, LogEvent};
 use super::line::Line;
+pub use super::line::Place;
+use super::notes::Notes;
 use super::paste;
 use super::service::{Service, State};
 use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
 
-/// Maximum size of a single file; the rest is ignored.
-const FILE_MAX: u64 = 64 << 20;
+/// If there are more events, the older half of those of the last file is dropped.
+const ENTRIES_MAX: usize = 400_000;
+
+/// A text with at most this many lines was picked by its reader, so any warning in it matters.
+const CHOSEN_MAX: usize = 60;
+
+/// The most copies that are made of a line that syslog has folded.
+const COPIES_MAX: usize = 50;
 
 /// Part of corosync's message, and its exit status, if another one runs on the host.
-pub(crate) const RUNS_ALREADY: &str = "already running";
+pub const RUNS_ALREADY: &str = "already running";
 const RUNS_ALREADY_STATUS: u8 = 18;
 
 /// Part of corosync's messages if /dev/shm or the disk is full.
-pub(crate) const NO_SPACE: &str = "No space left on device";
+pub const NO_SPACE: &str = "No space left on device";
 
 /// corosync notices within this many seconds of its start that another one runs.
 const START_MAX: f64 = 5.0;
 
-/// A line of a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
-    pub(crate) file: usize,
-    pub(crate) line: usize,
-}
-
 /// A message of a log.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
-    pub(crate) at: Option<Moment>,
-    pub(crate) place: Place,
-    pub(crate) event: LogEvent,
+pub struct Entry {
+    pub at: Option<Moment>,
+    pub place: Place,
+    pub event: LogEvent,
 }
 
 /// The content of one piece of a file.
 #[derive(Clone, Debug)]
-pub(crate) enum Content {
+pub enum Content {
     Log(Vec<Entry>),
     Quorum(Quorum),
     Links(Links),
@@ -63,167 +61,70 @@ pub(crate) enum Content {
 
 /// A piece of a file, from one host.
 #[derive(Clone, Debug)]
-pub(crate) struct Piece {
-    pub(crate) place: Place,
+pub struct Piece {
+    pub place: Place,
     /// The host's name, if the piece or a prompt before it has it.
-    pub(crate) host: Option<String>,
-    pub(crate) content: Content,
+    pub host: Option<String>,
+    pub content: Content,
 }
 
 /// Everything that was read.
 #[derive(Debug, Default)]
-pub(crate) struct Input {
+pub struct Input {
     /// Paths for display; those in an archive begin with its name.
-    pub(crate) files: Vec<PathBuf>,
-    pub(crate) pieces: Vec<Piece>,
+    pub files: Vec<PathBuf>,
+    pub pieces: Vec<Piece>,
+    pub notes: Notes,
+    /// The number of events in the pieces.
+    count: usize,
+    /// Older events were dropped.
+    pub is_shortened: bool,
     /// The width at which the lines of a log were cut off.
-    pub(crate) cut: Option<usize>,
+    pub cut: Option<usize>,
     /// Packet captures, which aren't read here.
-    pub(crate) captures: Vec<PathBuf>,
-}
-
-/// A corosync.conf: a file, or its content from an archive or standard input.
-#[derive(Clone, Debug)]
-pub(crate) enum Configuration {
-    Path(PathBuf),
-    Content(PathBuf, Vec<u8>),
-}
-
-impl Configuration {
-    fn path(&self) -> &Path {
-        match self {
-            Self::Path(path) | Self::Content(path, _) => path,
-        }
-    }
-
-    /// Returns false for copies such as `corosync.conf.bak`, and for files of other programs: named.conf has `logging {`, too.
-    fn is_in_use(&self) -> bool {
-        let path = self.path();
-        let has_totem = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains("totem");
-        path.ends_with("corosync.conf")
-            || path.extension().is_some_and(|ending| ending == "conf")
-                && match self {
-                    Self::Path(path) => std::fs::read(path).is_ok_and(|bytes| has_totem(&bytes)),
-                    Self::Content(_, bytes) => has_totem(bytes),
-                }
-    }
-}
-
-/// Returns true if a file is a corosync.conf rather than a log or the output of a tool.
-fn is_configuration(text: &str) -> bool {
-    text.lines().any(paste::opens_section)
+    pub captures: Vec<PathBuf>,
 }
 
 impl Input {
     /// Returns true if nothing was recognised.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.pieces.is_empty()
-    }
-
-    /// Reads a file, a directory with its contents, or a tar archive. Returns the corosync.conf files among them.
-    pub(crate) fn read(&mut self, path: &Path) -> io::Result<Vec<Configuration>> {
-        if path == Path::new("-") {
-            let mut text = Vec::new();
-            io::stdin().take(FILE_MAX).read_to_end(&mut text)?;
-            return Ok(self.file(STDIN.into(), &text).into_iter().collect());
-        }
-        if path.is_dir() {
-            let mut inside: Vec<PathBuf> = std::fs::read_dir(path)?
-                .map(|entry| Ok(entry?.path()))
-                .collect::<io::Result<_>>()?;
-            // Notes may quote messages that no host has written.
-            inside.retain(|path| path.extension().is_none_or(|ending| ending != "md"));
-            inside.sort();
-            let mut configurations = Vec::new();
-            for path in inside {
-                let read = self.read(&path);
-                let mut found = read.unwrap_or_else(|error| {
-                    anstream::eprintln!("{}: skipped: {error}", path.display());
-                    Vec::new()
-                });
-                found.retain(Configuration::is_in_use);
-                configurations.append(&mut found);
-            }
-            return Ok(configurations);
-        }
-        let mut bytes = Vec::new();
-        File::open(path)?.take(FILE_MAX).read_to_end(&mut bytes)?;
-        if is_capture(&bytes) {
-            self.captures.push(path.to_owned());
-            return Ok(Vec::new());
-        }
-        if let Some(inside) = unpacked(&bytes)? {
-            bytes = inside;
-            if is_archive(&bytes) {
-                return self.archive(path, &bytes);
-            }
-            // A rotated log.
-            let found = self.file(path.to_owned(), &bytes);
-            return Ok(found.into_iter().collect());
-        }
-        if is_archive(&bytes) {
-            return self.archive(path, &bytes);
-        }
-        let found = self.file(path.to_owned(), &bytes);
-        // Whole files are read again, along with files beside them such as the key.
-        let found = found.map(|found| match found {
-            Configuration::Content(path, inside) if inside == bytes => Configuration::Path(path),
-            found => found,
-        });
-        Ok(found.into_iter().collect())
-    }
-
-    /// Reads a file's content. Returns it if it is a corosync.conf.
-    fn file(&mut self, path: PathBuf, bytes: &[u8]) -> Option<Configuration> {
-        let text = String::from_utf8_lossy(bytes);
-        if !is_configuration(&text) {
-            self.text(path, &text);
-            return None;
-        }
-        let Some((configuration, rest)) = paste::configuration(&text) else {
-            return Some(Configuration::Content(path, bytes.to_vec()));
-        };
-        self.text(path.clone(), &rest);
-        Some(Configuration::Content(path, configuration.into_bytes()))
-    }
-
-    /// Reads all recognised files of a `crm report` or a sosreport.
-    fn archive(&mut self, path: &Path, tar: &[u8]) -> io::Result<Vec<Configuration>> {
-        let mut configurations = Vec::new();
-        let mut archive = tar::Archive::new(tar);
-        for entry in archive.entries()? {
-            let mut entry = entry?;
-            if !entry.header().entry_type().is_file() {
-                continue;
-            }
-            let inside = path.join(entry.path()?);
-            let mut bytes = Vec::new();
-            entry.by_ref().take(FILE_MAX).read_to_end(&mut bytes)?;
-            let found = self.file(inside, &bytes);
-            configurations.extend(found.filter(|found| found.path().ends_with("corosync.conf")));
-        }
-        Ok(configurations)
+    pub fn is_empty(&self) -> bool {
+        self.pieces.is_empty() && self.notes.is_empty()
     }
 
     /// Reads a text; unrecognised lines are ignored.
-    pub(crate) fn text(&mut self, path: PathBuf, text: &str) {
-        let file = self.files.len();
-        self.files.push(path);
+    pub fn text(&mut self, path: PathBuf, text: &str) {
         let lines = paste::lines(text);
         let cut = paste::cut(&lines);
-        let mut reader = Reader {
-            pieces: &mut self.pieces,
+        self.cut = self.cut.or(cut);
+        let mut reader = self.reader(path);
+        (reader.cut, reader.is_chosen) = (cut, lines.len() <= CHOSEN_MAX);
+        for (line, text) in &lines {
+            reader.read(*line, text);
+        }
+        reader.finish();
+    }
+
+    /// Begins a file.
+    pub(crate) fn reader(&mut self, path: PathBuf) -> Reader<'_> {
+        let shown = path.to_string_lossy();
+        self.files.push(if shown.contains(char::is_control) {
+            paste::printable(&shown).into_owned().into()
+        } else {
+            path
+        });
+        Reader {
+            file: self.files.len() - 1,
+            first: self.pieces.len(),
+            input: self,
             host: None,
             is_open: false,
-            cut,
+            cut: None,
+            is_chosen: false,
             service: Service::default(),
             ended: None,
-        };
-        for (line, text) in &lines {
-            reader.line(Place { file, line: *line }, text);
+            clock: None,
+            change: Change::default(),
         }
-        reader.add_end(None);
-        self.cut = self.cut.or(cut);
     }
 }
 
@@ -238,41 +139,16 @@ fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
     }
 }
 
-/// Recognises pcap in both byte orders and resolutions, and pcapng.
-fn is_capture(bytes: &[u8]) -> bool {
-    const MAGICS: [u32; 3] = [0xa1b2_c3d4, 0xa1b2_3c4d, 0x0a0d_0d0a];
-    let mut starts = MAGICS
-        .iter()
-        .flat_map(|it| [it.to_le_bytes(), it.to_be_bytes()]);
-    starts.any(|start| bytes.starts_with(&start))
-}
-
-fn is_archive(bytes: &[u8]) -> bool {
-    bytes.get(257..262) == Some(b"ustar")
-}
-
-/// Decompresses a file; `None` if it isn't compressed.
-fn unpacked(bytes: &[u8]) -> io::Result<Option<Vec<u8>>> {
-    let mut inside = Vec::new();
-    match bytes {
-        [0x1f, 0x8b, ..] => {
-            flate2::read::MultiGzDecoder::new(bytes).read_to_end(&mut inside)?;
-        }
-        [b'B', b'Z', b'h', ..] => {
-            bzip2::read::MultiBzDecoder::new(bytes).read_to_end(&mut inside)?;
-        }
-        [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => {
-            lzma_rs::xz_decompress(&mut BufReader::new(bytes), &mut inside)
-                .map_err(|error| io::Error::other(format!("{error:?}")))?;
-        }
-        _ => return Ok(None),
-    }
-    Ok(Some(inside))
-}
-
 /// Reads one file, line by line.
-struct Reader<'a> {
-    pieces: &'a mut Vec<Piece>,
+pub(crate) struct Reader<'a> {
+    input: &'a mut Input,
+    file: usize,
+    /// The index of the file's first piece.
+    first: usize,
+    is_chosen: bool,
+    /// The time of the last line.
+    clock: Option<Moment>,
+    change: Change,
     /// The host named by the last prompt.
     host: Option<String>,
     /// The last piece continues.
@@ -285,7 +161,48 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    /// Reads the line with this number.
+    pub(crate) fn read(&mut self, line: usize, text: &str) {
+        let place = Place {
+            file: self.file,
+            line,
+        };
+        match paste::unfolded(text) {
+            Some((count, text)) => (0..count.min(COPIES_MAX)).for_each(|_| self.line(place, &text)),
+            None => self.line(place, text),
+        }
+    }
+
+    pub(crate) fn finish(mut self) {
+        self.add_end(None);
+        // A text is turned before it is read, which a large log can't be.
+        for piece in &mut self.input.pieces[self.first..] {
+            if let Content::Log(entries) = &mut piece.content
+                && entries.len() > CHOSEN_MAX
+                && entries[0].at > entries[entries.len() - 1].at
+                && entries.is_sorted_by(|one, next| one.at >= next.at)
+            {
+                entries.reverse();
+            }
+        }
+    }
+
+    fn shorten(&mut self) {
+        let mut excess = ENTRIES_MAX / 2;
+        let (earlier, own) = self.input.pieces.split_at_mut(self.first);
+        for piece in own.iter_mut().chain(earlier) {
+            if let Content::Log(entries) = &mut piece.content {
+                excess -= entries.drain(..excess.min(entries.len())).len();
+                entries.shrink_to_fit();
+            }
+        }
+        (self.input.count, self.input.is_shortened) = (ENTRIES_MAX / 2, true);
+    }
+
     fn line(&mut self, place: Place, line: &str) {
+        if line.starts_with('#') && prompt(line).is_none() {
+            return;
+        }
         if let Some(host) = prompt(line) {
             (self.host, self.is_open) = (host, false);
             return;
@@ -355,13 +272,34 @@ impl Reader<'_> {
             }
             return true;
         }
-        let parsed = Line::parse(line);
-        if parsed.at.is_none() && parsed.program.is_empty() {
+        let mut parsed = Line::parse(line);
+        parsed.at = parsed.at.map(|at| at.after(self.clock));
+        self.clock = parsed.at.or(self.clock);
+        let is_log = parsed.at.is_some() || !parsed.program.is_empty();
+        let events = if is_log {
+            self.change.complete(LogEvent::parse(&parsed))
+        } else {
+            Vec::new()
+        };
+        let is_event = events
+            .iter()
+            .any(|it| !matches!(it, LogEvent::Error(_) | LogEvent::Message(_)));
+        // The output of tools has words of logs.
+        if is_log || !self.is_open || matches!(self.last(), Some(Content::Log(_))) {
+            let named = Line {
+                host: parsed.host.or(self.host.as_deref()),
+                ..parsed
+            };
+            self.input
+                .notes
+                .add(place, (line, &named), is_event, self.is_chosen);
+        }
+        if !is_log {
             return false;
         }
         self.add_end(parsed.host);
         let is_cut = self.cut.is_some_and(|width| line.chars().count() >= width);
-        for event in LogEvent::parse(&parsed) {
+        for event in events {
             let event = if is_cut {
                 self.whole(event)
             } else {
@@ -418,20 +356,23 @@ impl Reader<'_> {
 
     fn entry(&mut self, place: Place, line: &Line<'_>, event: LogEvent) {
         let host = line.host.map(str::to_owned).or_else(|| self.host.clone());
-        let is_same = self.is_open
-            && self
-                .pieces
-                .last()
-                .is_some_and(|last| last.host == host && matches!(last.content, Content::Log(_)));
+        let is_same =
+            self.is_open
+                && self.input.pieces.last().is_some_and(|last| {
+                    last.host == host && matches!(last.content, Content::Log(_))
+                });
         if !is_same {
             self.start(place, Content::Log(Vec::new()));
-            if let Some(piece) = self.pieces.last_mut() {
+            if let Some(piece) = self.input.pieces.last_mut() {
                 piece.host = host;
             }
         }
+        self.input.count += 1;
+        if self.input.count > ENTRIES_MAX {
+            self.shorten();
+        }
+        let at = line.at.map(|at| at.after(self.clock));
         if let Some(Content::Log(entries)) = self.last() {
-            let before = entries.iter().rev().find_map(|entry| entry.at);
-            let at = line.at.map(|at| at.after(before));
             match event {
                 LogEvent::Ended(Some(RUNS_ALREADY_STATUS)) => return,
                 LogEvent::Error(ref text) | LogEvent::Message(ref text)
@@ -447,7 +388,7 @@ impl Reader<'_> {
 
     fn start(&mut self, place: Place, content: Content) {
         let host = self.host.clone();
-        self.pieces.push(Piece {
+        self.input.pieces.push(Piece {
             place,
             host,
             content,
@@ -456,7 +397,7 @@ impl Reader<'_> {
     }
 
     fn last(&mut self) -> Option<&mut Content> {
-        let last = self.pieces.last_mut().filter(|_| self.is_open);
+        let last = self.input.pieces.last_mut().filter(|_| self.is_open);
         last.map(|piece| &mut piece.content)
     }
 }
@@ -470,7 +411,7 @@ fn prompt(line: &str) -> Option<Option<String>> {
         )
         .expect("a valid expression")
     });
-    let found = PROMPT.captures(line)?;
+    let found = PROMPT.is_match(line).then(|| PROMPT.captures(line))??;
     Some(found.get(1).map(|name| name.as_str().to_owned()))
 }
 
@@ -492,20 +433,6 @@ mod tests {
         assert_eq!(named("# pcs status").as_deref(), Some(""));
         assert_eq!(named("# Right answer: none"), None);
         assert_eq!(named("Dec 20 08:07:56 n1 corosync[1]: # pcs"), None);
-    }
-
-    #[test]
-    fn other_programs_files_are_not_corosyncs() {
-        let dir = tempfile::tempdir().expect("a directory");
-        for (name, text) in [
-            ("named.conf", "logging {\n};\n"),
-            ("n1.conf", "totem {\n}\n"),
-        ] {
-            std::fs::write(dir.path().join(name), text).expect("a file");
-        }
-        let found = Input::default().read(dir.path()).expect("files");
-        let found: Vec<&Path> = found.iter().map(Configuration::path).collect();
-        assert_eq!(found, [dir.path().join("n1.conf")]);
     }
 
     #[test]

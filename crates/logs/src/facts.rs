@@ -10,6 +10,7 @@ use super::case::{Case, Outage, losses};
 use super::event::LogEvent;
 use super::host::Host;
 use super::input::{Entry, Place};
+use super::story::Story;
 use super::time::Moment;
 use super::tools::{Links, Quorum, Resources};
 
@@ -20,10 +21,10 @@ const LOG_FACTS_MAX: usize = 12;
 
 /// A statement, and the line that it rests on.
 #[derive(Debug, Serialize)]
-pub(crate) struct Fact {
-    pub(crate) text: String,
+pub struct Fact {
+    pub text: String,
     /// Such as `n1.log:12`.
-    pub(crate) place: String,
+    pub place: String,
     /// The time in a log.
     #[serde(skip)]
     at: Option<Moment>,
@@ -31,15 +32,17 @@ pub(crate) struct Fact {
 
 /// The facts in logs and in the output of tools.
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Facts {
+pub struct Facts {
     #[serde(rename = "facts")]
-    pub(crate) seen: Vec<Fact>,
+    pub seen: Vec<Fact>,
     /// Causes that can't explain the last outage.
-    pub(crate) ruled_out: Vec<Fact>,
+    pub ruled_out: Vec<Fact>,
+    #[serde(flatten)]
+    pub story: Story,
 }
 
 impl Facts {
-    pub(crate) fn new(case: &Case) -> Self {
+    pub fn new(case: &Case) -> Self {
         let fact = |(place, text): (Place, String)| Fact {
             text,
             place: case.cite(place),
@@ -61,11 +64,12 @@ impl Facts {
         Self {
             seen: seen.collect(),
             ruled_out: ruled_out.map(fact).collect(),
+            story: Story::new(case),
         }
     }
 
     /// Returns the facts with their times, those of all logs in order. Facts without a time come last.
-    pub(crate) fn timeline(&self) -> Vec<(String, &Fact)> {
+    pub fn timeline(&self) -> Vec<(String, &Fact)> {
         let mut all: Vec<&Fact> = self.seen.iter().collect();
         let seconds = |fact: &Fact| fact.at.map_or(f64::MAX, |at| at.0);
         all.sort_by(|one, other| seconds(one).total_cmp(&seconds(other)));
@@ -79,7 +83,7 @@ impl Facts {
         all.into_iter().filter(|(_, facts)| !facts.is_empty())
     }
 
-    pub(crate) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+    pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         for (heading, facts) in self.lists() {
             writeln!(out, "\n{heading}:")?;
             for Fact { text, place, .. } in facts {
@@ -113,6 +117,7 @@ fn of_log(case: &Case, host: &Host) -> Vec<(Place, String)> {
 }
 
 /// Describes an event; `None` if it tells little, or another one tells the same.
+#[expect(clippy::too_many_lines, reason = "one arm for each event")]
 fn words(case: &Case, event: &LogEvent) -> Option<String> {
     let state = |up: bool| if up { "up" } else { "down" };
     Some(match event {
@@ -135,7 +140,7 @@ fn words(case: &Case, event: &LogEvent) -> Option<String> {
             format!("no leave message from {}", case.list(nodes.iter().copied()))
         }
         LogEvent::Retransmits(_) => "lost messages are requested again".into(),
-        LogEvent::CannotReceive => "messages never arrive".into(),
+        LogEvent::CannotReceive => "it gives up waiting for messages".into(),
         LogEvent::Link { node, link, up } => {
             format!("link {link} to {} is {}", case.name(*node), state(*up))
         }
@@ -154,6 +159,12 @@ fn words(case: &Case, event: &LogEvent) -> Option<String> {
         LogEvent::OwnAddress { link, address, .. } => {
             format!("link {link} is configured with {address}")
         }
+        LogEvent::OtherVersion { guess, .. } => format!("a packet is of {guess}"),
+        LogEvent::Refuses(node) => format!("the host of {} refuses packets", case.name(*node)),
+        LogEvent::Unpinged(node) => {
+            format!("the host of {} doesn't answer pings", case.name(*node))
+        }
+        LogEvent::HalfHeard(node) => format!("{} is alive, but outside", case.name(*node)),
         LogEvent::PortTaken => "its port is in use".into(),
         LogEvent::Isolated => "it can form no ring".into(),
         LogEvent::Quorate(true) => "it has quorum".into(),
@@ -176,6 +187,8 @@ fn words(case: &Case, event: &LogEvent) -> Option<String> {
         LogEvent::Members(_)
         | LogEvent::Vanished(_)
         | LogEvent::Ready
+        | LogEvent::Plugged
+        | LogEvent::Leaves(_)
         | LogEvent::NoLinks(_)
         | LogEvent::Message(_) => return None,
     })
@@ -275,7 +288,7 @@ fn ruled_out(case: &Case, outage: &Outage) -> Vec<(Place, String)> {
     if all.is_empty() && !outage.is_unclear {
         let is_missing = |event: &LogEvent| matches!(event, LogEvent::Vanished(nodes) if *nodes == outage.outside);
         let lines = case.hosts.iter().flat_map(|host| host.entries(is_missing));
-        let last = lines.filter(|entry| case.is_recent(entry.at, 0.0)).last();
+        let last = lines.rev().find(|entry| case.is_recent(entry.at, 0.0));
         let text = format!("A proper stop of {name} with its network up: no leave message arrived");
         all.extend(last.map(|entry| (entry.place, text)));
     }

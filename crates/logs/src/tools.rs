@@ -9,7 +9,7 @@ use super::time::Moment;
 
 /// A daemon that tools connect to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Daemon {
+pub enum Daemon {
     Corosync,
     /// It runs only where corosync does.
     Pacemaker,
@@ -33,14 +33,14 @@ const NO_DAEMON: [(&str, Daemon); 7] = [
 ];
 
 /// Returns the daemon that a tool could not find, according to this line.
-pub(crate) fn missing_daemon(line: &str) -> Option<Daemon> {
+pub fn missing_daemon(line: &str) -> Option<Daemon> {
     let mut all = NO_DAEMON.iter();
     let (_, daemon) = all.find(|(text, _)| line.contains(text))?;
     Some(*daemon)
 }
 
 /// Returns true if a tool could not connect to corosync for lack of space in /dev/shm.
-pub(crate) fn lacks_space(line: &str) -> bool {
+pub fn lacks_space(line: &str) -> bool {
     static NO_SPACE: LazyLock<Regex> =
         LazyLock::new(|| pattern(r"API\.? [Ee]rror (?:15\b|CS_ERR_NO_SPACE)"));
     NO_SPACE.is_match(line)
@@ -61,34 +61,34 @@ fn node_id(text: &str) -> Option<u32> {
 
 /// The output of `corosync-quorumtool -s` or `pvecm status`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Quorum {
-    pub(crate) at: Option<Moment>,
+pub struct Quorum {
+    pub at: Option<Moment>,
     /// The node on which it ran.
-    pub(crate) node: Option<u32>,
-    pub(crate) name: Option<String>,
+    pub node: Option<u32>,
+    pub name: Option<String>,
     /// Sequence number of the ring: it only grows. Printed in decimal or hexadecimal, and only compared.
-    pub(crate) ring: Option<u64>,
+    pub ring: Option<u64>,
     /// Number of ring members, printed before the list.
-    pub(crate) count: Option<usize>,
-    pub(crate) quorate: bool,
-    pub(crate) expected: u32,
-    pub(crate) total: u32,
-    pub(crate) needed: u32,
+    pub count: Option<usize>,
+    pub quorate: bool,
+    pub expected: u32,
+    pub total: u32,
+    pub needed: u32,
     /// `None` if the output was cut off before them.
-    pub(crate) flags: Option<Vec<String>>,
-    pub(crate) members: BTreeMap<u32, String>,
+    pub flags: Option<Vec<String>>,
+    pub members: BTreeMap<u32, String>,
     /// The quorum device, if one is configured: its current and its maximum votes.
-    pub(crate) device: Option<(u32, u32)>,
+    pub device: Option<(u32, u32)>,
     /// The device's daemon on this node no longer reports to corosync.
-    pub(crate) is_device_dead: bool,
+    pub is_device_dead: bool,
 }
 
 impl Quorum {
-    pub(crate) fn is_start(line: &str) -> bool {
+    pub fn is_start(line: &str) -> bool {
         matches!(line.trim(), "Quorum information" | "Cluster information")
     }
 
-    pub(crate) fn read(&mut self, line: &str) {
+    pub fn read(&mut self, line: &str) {
         static MEMBER: LazyLock<Regex> = LazyLock::new(|| {
             pattern(
                 r"^\s*(0x[0-9a-f]+|\d+)\s+(\d+)\s+(?:(?:NR|N?[AV](?:,[A-Z]+)*)\s+)?([^\s(]\S*)(?: \((.*)\))?$",
@@ -145,17 +145,17 @@ impl Quorum {
         }
     }
 
-    pub(crate) fn has(&self, flag: &str) -> bool {
+    pub fn has(&self, flag: &str) -> bool {
         self.flags.iter().flatten().any(|known| known == flag)
     }
 
     /// Returns true if the flags are known, and this one is not among them.
-    pub(crate) fn lacks(&self, flag: &str) -> bool {
+    pub fn lacks(&self, flag: &str) -> bool {
         self.flags.is_some() && !self.has(flag)
     }
 
     /// Returns the members, unless the list was cut off.
-    pub(crate) fn all(&self) -> Option<&BTreeMap<u32, String>> {
+    pub fn all(&self) -> Option<&BTreeMap<u32, String>> {
         let is_whole =
             !self.members.is_empty() && self.count.is_none_or(|count| count <= self.members.len());
         is_whole.then_some(&self.members)
@@ -164,18 +164,18 @@ impl Quorum {
 
 /// The output of `corosync-cfgtool -s` or `-n`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Links {
-    pub(crate) node: Option<u32>,
+pub struct Links {
+    pub node: Option<u32>,
     /// True for each link to another node that works.
-    pub(crate) works: BTreeMap<(u32, u8), bool>,
+    pub works: BTreeMap<(u32, u8), bool>,
     /// Configured addresses of the nodes.
-    pub(crate) addresses: BTreeMap<String, u32>,
+    pub addresses: BTreeMap<String, u32>,
     /// With udp and udpu, corosync prints the address of any node as its own.
-    pub(crate) is_knet: bool,
+    pub is_knet: bool,
     /// True if the output includes the node itself; otherwise it may be truncated.
     names_self: bool,
     /// `-n` omits nodes that no link reaches.
-    pub(crate) omits: bool,
+    pub omits: bool,
     /// The link and the node of the next lines.
     link: u8,
     peer: Option<u32>,
@@ -183,12 +183,12 @@ pub(crate) struct Links {
 
 impl Links {
     /// Returns true if the output names no link. `-n` lists reachable nodes only, so there may be none.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.is_knet && self.works.is_empty() && self.addresses.is_empty() && !self.names_self
     }
 
     /// Returns the nodes to which no link works.
-    pub(crate) fn down(&self) -> BTreeSet<u32> {
+    pub fn down(&self) -> BTreeSet<u32> {
         let works = |node: &u32| {
             self.works
                 .iter()
@@ -199,12 +199,12 @@ impl Links {
     }
 
     /// Returns true if the state of the links to all these nodes is known.
-    pub(crate) fn is_whole(&self, nodes: &BTreeSet<u32>) -> bool {
+    pub fn is_whole(&self, nodes: &BTreeSet<u32>) -> bool {
         let named: BTreeSet<u32> = self.works.keys().map(|(node, _)| *node).collect();
         self.names_self && (!self.omits || nodes.difference(&named).count() <= 1)
     }
 
-    pub(crate) fn is_start(line: &str) -> bool {
+    pub fn is_start(line: &str) -> bool {
         [
             "Local node ID ",
             "Printing link status",
@@ -214,7 +214,7 @@ impl Links {
         .any(|start| line.starts_with(start))
     }
 
-    pub(crate) fn read(&mut self, line: &str) {
+    pub fn read(&mut self, line: &str) {
         static LOCAL: LazyLock<Regex> = LazyLock::new(|| pattern(r"^Local node ID (\d+)"));
         static LINK: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(?:LINK|RING) ID (\d+)"));
         static ADDRESS: LazyLock<Regex> = LazyLock::new(|| pattern(r"^\s*(?:addr|id)\s*= (\S+)"));
@@ -264,44 +264,44 @@ impl Links {
 
 /// The output of `crm_mon -1` or `pcs status`.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Resources {
-    pub(crate) quorate: Option<bool>,
-    pub(crate) online: BTreeSet<String>,
-    pub(crate) offline: BTreeSet<String>,
+pub struct Resources {
+    pub quorate: Option<bool>,
+    pub online: BTreeSet<String>,
+    pub offline: BTreeSet<String>,
     /// Offline nodes that may still run something, as they were not fenced.
-    pub(crate) unclean: BTreeSet<String>,
+    pub unclean: BTreeSet<String>,
     /// Where each resource runs.
-    pub(crate) runs: BTreeMap<String, BTreeSet<String>>,
-    pub(crate) stopped: BTreeSet<String>,
-    pub(crate) failures: Vec<FailedAction>,
+    pub runs: BTreeMap<String, BTreeSet<String>>,
+    pub stopped: BTreeSet<String>,
+    pub failures: Vec<FailedAction>,
     /// Fencing is on, and there is no device.
-    pub(crate) lacks_device: bool,
+    pub lacks_device: bool,
     /// Pacemaker is in maintenance mode.
-    pub(crate) is_idle: bool,
+    pub is_idle: bool,
     /// Pacemaker's daemons have not elected a coordinator yet.
-    pub(crate) lacks_coordinator: bool,
+    pub lacks_coordinator: bool,
 }
 
 /// An action of a resource that failed.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct FailedAction {
-    pub(crate) resource: String,
+pub struct FailedAction {
+    pub resource: String,
     /// `start`, `stop`, `monitor` and so on.
-    pub(crate) action: String,
-    pub(crate) node: String,
+    pub action: String,
+    pub node: String,
     /// The agent's result, with its reason if there is one.
-    pub(crate) answer: String,
+    pub answer: String,
 }
 
 impl Resources {
-    pub(crate) fn is_start(line: &str) -> bool {
+    pub fn is_start(line: &str) -> bool {
         let line = line.trim();
         line == "Cluster Summary:"
             || line.starts_with("Stack: corosync")
             || line.starts_with("Cluster name:")
     }
 
-    pub(crate) fn read(&mut self, line: &str) {
+    pub fn read(&mut self, line: &str) {
         static NODES: LazyLock<Regex> =
             LazyLock::new(|| pattern(r"^\s*(?:\* )?(Online|OFFLINE): \[ (.*) \]"));
         static NODE: LazyLock<Regex> =
@@ -367,14 +367,14 @@ impl Resources {
 }
 
 /// Parses a line of `corosync-cmapctl`: `totem.token (u32) = 3000`.
-pub(crate) fn setting(line: &str) -> Option<(String, String)> {
+pub fn setting(line: &str) -> Option<(String, String)> {
     static SETTING: LazyLock<Regex> = LazyLock::new(|| pattern(r"^([\w.-]+) \(\w+\) = (.*)$"));
     let found = SETTING.captures(line.trim_end())?;
     Some((found[1].to_owned(), found[2].to_owned()))
 }
 
 /// Parses a line of `ip neigh`: an address, and the hardware address that the host sends to.
-pub(crate) fn neighbour(line: &str) -> Option<(String, String)> {
+pub fn neighbour(line: &str) -> Option<(String, String)> {
     static NEIGHBOUR: LazyLock<Regex> =
         LazyLock::new(|| pattern(r"^([0-9a-f.:]+) (?:dev \S+ )?lladdr ([0-9a-f:]{17}) "));
     let found = NEIGHBOUR.captures(line)?;
@@ -382,7 +382,7 @@ pub(crate) fn neighbour(line: &str) -> Option<(String, String)> {
 }
 
 /// Parses a line of `ip link`: a hardware address of the host.
-pub(crate) fn hardware_address(line: &str) -> Option<String> {
+pub fn hardware_address(line: &str) -> Option<String> {
     let (_, rest) = line.trim_start().split_once("link/ether ")?;
     rest.split_whitespace().next().map(str::to_owned)
 }

@@ -13,23 +13,23 @@ use super::tools::{Daemon, Links, Quorum, Resources};
 
 /// A host and its files.
 #[derive(Debug, Default)]
-pub(crate) struct Host {
-    pub(crate) name: Option<String>,
+pub struct Host {
+    pub name: Option<String>,
     /// The node's id, if the output or the log shows it.
-    pub(crate) id: Option<u32>,
-    pub(crate) log: Vec<Entry>,
+    pub id: Option<u32>,
+    pub log: Vec<Entry>,
     /// The outputs of each tool, the last one last.
-    pub(crate) quorum: Vec<(Place, Quorum)>,
-    pub(crate) links: Vec<(Place, Links)>,
-    pub(crate) resources: Vec<(Place, Resources)>,
-    pub(crate) settings: BTreeMap<String, String>,
-    pub(crate) hardware: BTreeSet<String>,
+    pub quorum: Vec<(Place, Quorum)>,
+    pub links: Vec<(Place, Links)>,
+    pub resources: Vec<(Place, Resources)>,
+    pub settings: BTreeMap<String, String>,
+    pub hardware: BTreeSet<String>,
     /// The host's neighbour table: hardware addresses by IP address.
-    pub(crate) neighbours: BTreeMap<String, (String, Place)>,
+    pub neighbours: BTreeMap<String, (String, Place)>,
     /// A tool found no corosync.
-    pub(crate) no_daemon: Option<Place>,
+    pub no_daemon: Option<Place>,
     /// A tool found no Pacemaker.
-    pub(crate) no_pacemaker: Option<Place>,
+    pub no_pacemaker: Option<Place>,
 }
 
 impl Host {
@@ -90,6 +90,20 @@ impl Host {
             .sort_by(|(_, one), (_, other)| at(one.at).total_cmp(&at(other.at)));
     }
 
+    pub(crate) fn without_log(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            log: Vec::new(),
+            quorum: self.quorum.clone(),
+            links: self.links.clone(),
+            resources: self.resources.clone(),
+            settings: self.settings.clone(),
+            hardware: self.hardware.clone(),
+            neighbours: self.neighbours.clone(),
+            ..*self
+        }
+    }
+
     /// Sets the host's clock forward by some seconds.
     fn shift(&mut self, seconds: f64) {
         merge::shift(&mut self.log, seconds);
@@ -118,7 +132,7 @@ impl Host {
     }
 
     /// Returns the nodes that the log names.
-    pub(crate) fn named(&self) -> BTreeSet<u32> {
+    pub fn named(&self) -> BTreeSet<u32> {
         let mut named = BTreeSet::new();
         for entry in &self.log {
             named.extend(entry.event.representative());
@@ -135,12 +149,12 @@ impl Host {
     }
 
     /// Returns the last output of quorumtool, unless corosync has ended since.
-    pub(crate) fn last_quorum(&self) -> Option<&(Place, Quorum)> {
+    pub fn last_quorum(&self) -> Option<&(Place, Quorum)> {
         self.quorum.last().filter(|_| self.no_daemon.is_none())
     }
 
     /// Returns the members of the last ring, according to quorumtool or else the log.
-    pub(crate) fn members(&self) -> Option<BTreeSet<u32>> {
+    pub fn members(&self) -> Option<BTreeSet<u32>> {
         match self.last_quorum() {
             Some((_, quorum)) => Some(quorum.all()?.keys().copied().collect()),
             None => self.log.iter().rev().find_map(|entry| match &entry.event {
@@ -151,7 +165,7 @@ impl Host {
     }
 
     /// Returns the entries of the log that `is` accepts.
-    pub(crate) fn entries<'a>(
+    pub fn entries<'a>(
         &'a self,
         is: impl Fn(&LogEvent) -> bool + 'a,
     ) -> impl DoubleEndedIterator<Item = &'a Entry> {
@@ -159,13 +173,13 @@ impl Host {
     }
 
     /// Returns true if the log has an entry that `is` accepts.
-    pub(crate) fn has_event(&self, is: impl Fn(&LogEvent) -> bool) -> bool {
+    pub fn has_event(&self, is: impl Fn(&LogEvent) -> bool) -> bool {
         self.log.iter().any(|entry| is(&entry.event))
     }
 }
 
 /// Sorts the pieces by host.
-pub(crate) fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
+pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<Host> {
     let mut known: BTreeSet<String> = names.values().cloned().collect();
     known.extend(input.pieces.iter().filter_map(|piece| piece.host.clone()));
     let unnamed = input
@@ -253,11 +267,7 @@ fn host_name(piece: &Piece, names: &BTreeMap<u32, String>) -> Option<String> {
 }
 
 /// Returns the host that a path names: `n1.log`, `n1-qdevice.log`, `crm_report/n1/corosync.log`.
-pub(crate) fn of_path(
-    path: &Path,
-    known: &BTreeSet<String>,
-    is_one_of_several: bool,
-) -> Option<String> {
+pub fn of_path(path: &Path, known: &BTreeSet<String>, is_one_of_several: bool) -> Option<String> {
     let parts: Vec<&str> = path.iter().rev().filter_map(|part| part.to_str()).collect();
     let is_it = |part: &str, name: &str| {
         let words = part.match_indices(name);

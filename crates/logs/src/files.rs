@@ -1,0 +1,402 @@
+//! Opens files, directories and archives of any size. Nothing in them is trusted.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Cursor, Read};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use ringwright_term::STDIN;
+
+use super::input::Input;
+use super::{paste, stream};
+
+/// A file up to this size is taken as a whole, which undoes what pasting does, and finds a corosync.conf in it.
+const WHOLE_MAX: u64 = 1 << 20;
+
+/// A file may unpack to this many bytes, and so many times its own size. Logs shrink to a hundredth at best.
+const UNPACKED_MAX: (u64, u64) = (1 << 30, 200);
+
+/// Layers of packing, as in `report.tar.gz/messages.1.gz`.
+const LAYERS_MAX: usize = 4;
+
+/// Memory for unpacking xz, in KiB: enough for `xz -9`.
+const XZ_MEMORY: u32 = 70 << 10;
+
+/// The first bytes of formats that aren't read, and what to do instead.
+const REFUSED: [(&[u8], &str); 3] = [
+    (
+        b"LPKSHHRH",
+        "a binary journal: use `journalctl --file FILE | ringwright explain -`",
+    ),
+    (b"PK\x03\x04", "a zip archive: unpack it first"),
+    (
+        b"\x28\xb5\x2f\xfd",
+        "packed with zstd: use `zstdcat FILE | ringwright explain -`",
+    ),
+];
+
+/// A corosync.conf: a file, or its content from an archive or standard input.
+#[derive(Clone, Debug)]
+pub(crate) enum Configuration {
+    Path(PathBuf),
+    Content(PathBuf, Vec<u8>),
+}
+
+impl Configuration {
+    fn path(&self) -> &Path {
+        match self {
+            Self::Path(path) | Self::Content(path, _) => path,
+        }
+    }
+
+    /// Returns false for copies such as `corosync.conf.bak`, and for files of other programs: named.conf has `logging {`, too.
+    fn is_in_use(&self) -> bool {
+        let path = self.path();
+        let has_totem = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains("totem");
+        path.ends_with("corosync.conf")
+            || path.extension().is_some_and(|ending| ending == "conf")
+                && match self {
+                    Self::Path(path) => fs::read(path).is_ok_and(|bytes| has_totem(&bytes)),
+                    Self::Content(_, bytes) => has_totem(bytes),
+                }
+    }
+}
+
+/// Returns true if a file is a corosync.conf rather than a log or the output of a tool.
+fn is_configuration(text: &str) -> bool {
+    text.lines().any(paste::opens_section)
+}
+
+/// The bytes that may still be unpacked. Each byte that is read from the file adds to them.
+type Allowance = Rc<Cell<u64>>;
+
+struct Counted<R> {
+    inner: R,
+    allowance: Allowance,
+    is_packed: bool,
+}
+
+impl<R: Read> Read for Counted<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = self.inner.read(buffer)?;
+        let (left, count) = (self.allowance.get(), len as u64);
+        let left = if self.is_packed {
+            Some(left.saturating_add(count * UNPACKED_MAX.1))
+        } else {
+            left.checked_sub(count)
+        };
+        self.allowance.set(left.unwrap_or(0));
+        left.map(|_| len).ok_or_else(|| {
+            io::Error::other("it unpacks to more than any log would; the rest is not read")
+        })
+    }
+}
+
+fn skip(path: &Path, error: &io::Error) {
+    anstream::eprintln!(
+        "{}",
+        paste::printable(&format!("{}: skipped: {error}", path.display()))
+    );
+}
+
+impl Input {
+    /// Reads a file, a directory with its contents, or a tar archive. Returns the corosync.conf files among them.
+    pub(crate) fn read(&mut self, path: &Path) -> io::Result<Vec<Configuration>> {
+        if path == Path::new("-") {
+            return self.open(Path::new(STDIN), io::stdin().lock(), None);
+        }
+        self.walk(path, &mut BTreeSet::new())
+    }
+
+    /// Reads what is at a path, unless a link has led there before.
+    fn walk(
+        &mut self,
+        path: &Path,
+        seen: &mut BTreeSet<PathBuf>,
+    ) -> io::Result<Vec<Configuration>> {
+        let (metadata, is_inside) = (fs::metadata(path)?, !seen.is_empty());
+        if !metadata.is_file() && !metadata.is_dir() {
+            // A pipe that was named is read; one in a directory might never end.
+            return if is_inside {
+                Err(io::Error::other("it is not a regular file"))
+            } else {
+                self.open(path, File::open(path)?, None)
+            };
+        }
+        if !seen.insert(fs::canonicalize(path)?) {
+            return Ok(Vec::new());
+        }
+        if metadata.is_file() {
+            return self.open(path, File::open(path)?, Some(metadata.len()));
+        }
+        let inside = fs::read_dir(path)?.map(|entry| Ok(entry?.path()));
+        let mut inside: Vec<PathBuf> = inside.collect::<io::Result<_>>()?;
+        // Notes may quote messages that no host has written.
+        inside.retain(|path| path.extension().is_none_or(|ending| ending != "md"));
+        inside.sort();
+        let mut configurations = Vec::new();
+        for path in inside {
+            let found = self
+                .walk(&path, seen)
+                .inspect_err(|error| skip(&path, error));
+            configurations.extend(found.into_iter().flatten().filter(Configuration::is_in_use));
+        }
+        Ok(configurations)
+    }
+
+    /// Reads a file; `len` is known for a regular one, which can be opened again.
+    fn open(
+        &mut self,
+        path: &Path,
+        file: impl Read,
+        len: Option<u64>,
+    ) -> io::Result<Vec<Configuration>> {
+        let bar = match len {
+            Some(len) if len <= WHOLE_MAX => ProgressBar::hidden(),
+            Some(len) => ProgressBar::new(len),
+            None => ProgressBar::no_length(),
+        };
+        let template = if len.is_some() {
+            "{msg} {wide_bar} {bytes}/{total_bytes}"
+        } else {
+            "{msg} {bytes}"
+        };
+        bar.set_style(ProgressStyle::with_template(template).expect("a valid template"));
+        bar.set_message(paste::printable(&path.to_string_lossy()).into_owned());
+        let allowance = Rc::new(Cell::new(UNPACKED_MAX.0));
+        let mut file = Counted {
+            inner: bar.wrap_read(file),
+            allowance: allowance.clone(),
+            is_packed: true,
+        };
+        let found = self.layer(path, &mut file, &allowance, usize::from(len.is_none()));
+        bar.finish_and_clear();
+        found
+    }
+
+    /// Reads content that lies below `depth` layers of packing; at 0, it is that of the file at `path`.
+    fn layer(
+        &mut self,
+        path: &Path,
+        content: &mut dyn Read,
+        allowance: &Allowance,
+        depth: usize,
+    ) -> io::Result<Vec<Configuration>> {
+        let mut head = Vec::new();
+        content.take(WHOLE_MAX).read_to_end(&mut head)?;
+        if let Some((_, why)) = REFUSED.iter().find(|(start, _)| head.starts_with(start)) {
+            return Err(io::Error::other(*why));
+        }
+        if is_capture(&head) {
+            if depth > 0 {
+                return Err(io::Error::other("a capture must be a file of its own"));
+            }
+            self.captures.push(path.to_owned());
+            return Ok(Vec::new());
+        }
+        if depth > LAYERS_MAX {
+            return Err(io::Error::other("it is packed too many times"));
+        }
+        let all = Cursor::new(&head).chain(content);
+        let inner: Box<dyn Read> =
+            match head[..] {
+                [0x1f, 0x8b, ..] => Box::new(flate2::read::MultiGzDecoder::new(all)),
+                [b'B', b'Z', b'h', ..] => Box::new(bzip2::read::MultiBzDecoder::new(all)),
+                [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Box::new(
+                    lzma_rust2::XzReader::new_mem_limit(io::BufReader::new(all), true, XZ_MEMORY),
+                ),
+                _ if stream::is_utf16(&head) => {
+                    Box::new(stream::Utf16::new(all, head[0] == 0xfe || head[0] == 0))
+                }
+                _ if head.get(257..262) == Some(b"ustar") => {
+                    return Ok(self.archive(path, all, allowance, depth));
+                }
+                _ if (head.len() as u64) < WHOLE_MAX => {
+                    return Ok(self.whole(path, &head, depth == 0).into_iter().collect());
+                }
+                _ => {
+                    // What came before an error has been read.
+                    if let Err(error) = stream::read(self.reader(path.to_owned()), &head, all) {
+                        anstream::eprintln!(
+                            "{}",
+                            paste::printable(&format!(
+                                "{}: not read to its end: {error}",
+                                path.display()
+                            ))
+                        );
+                    }
+                    return Ok(Vec::new());
+                }
+            };
+        let mut inner = Counted {
+            inner,
+            allowance: allowance.clone(),
+            is_packed: false,
+        };
+        self.layer(path, &mut inner, allowance, depth + 1)
+    }
+
+    /// Reads a small file. Returns it if it is a corosync.conf.
+    fn whole(&mut self, path: &Path, bytes: &[u8], is_on_disk: bool) -> Option<Configuration> {
+        let (path, text) = (path.to_owned(), String::from_utf8_lossy(bytes));
+        if !is_configuration(&text) {
+            self.text(path, &text);
+            return None;
+        }
+        let Some((configuration, rest)) = paste::configuration(&text) else {
+            // Whole files are read again, along with files beside them such as the key.
+            return Some(if is_on_disk {
+                Configuration::Path(path)
+            } else {
+                Configuration::Content(path, bytes.to_vec())
+            });
+        };
+        self.text(path.clone(), &rest);
+        Some(Configuration::Content(path, configuration.into_bytes()))
+    }
+
+    /// Reads all recognised files of a `crm report` or a sosreport.
+    fn archive(
+        &mut self,
+        path: &Path,
+        tar: impl Read,
+        allowance: &Allowance,
+        depth: usize,
+    ) -> Vec<Configuration> {
+        let mut configurations = Vec::new();
+        let read = || {
+            for entry in tar::Archive::new(tar).entries()? {
+                let mut entry = entry?;
+                let inside = path.join(&*paste::printable(&entry.path()?.to_string_lossy()));
+                if entry.header().entry_type().is_file() {
+                    let found = self
+                        .layer(&inside, &mut entry, allowance, depth + 1)
+                        .inspect_err(|error| skip(&inside, error));
+                    configurations.extend(
+                        found
+                            .into_iter()
+                            .flatten()
+                            .filter(|it| it.path().ends_with("corosync.conf")),
+                    );
+                }
+            }
+            Ok(())
+        };
+        if let Err(error) = { read }() {
+            skip(&path.join("…"), &error);
+        }
+        configurations
+    }
+}
+
+/// Recognises pcap in both byte orders and resolutions, and pcapng.
+fn is_capture(bytes: &[u8]) -> bool {
+    const MAGICS: [u32; 3] = [0xa1b2_c3d4, 0xa1b2_3c4d, 0x0a0d_0d0a];
+    let mut starts = MAGICS
+        .iter()
+        .flat_map(|it| [it.to_le_bytes(), it.to_be_bytes()]);
+    starts.any(|start| bytes.starts_with(&start))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+    use crate::input::Content;
+
+    const LOST: &str = "Dec 20 08:00:00 n1 corosync[1]:   [TOTEM ] A processor failed, forming new configuration.\n";
+
+    /// Returns the number of each line with an event.
+    fn lines(path: &Path) -> Vec<usize> {
+        let mut input = Input::default();
+        input.read(path).expect("it is readable");
+        assert!(!format!("{:?}", input.files).contains("\\u{1b}"));
+        let logs = input.pieces.iter().filter_map(|it| match &it.content {
+            Content::Log(entries) => Some(entries),
+            _ => None,
+        });
+        logs.flatten().map(|it| it.place.line).collect()
+    }
+
+    fn gzip(bytes: &[u8]) -> Vec<u8> {
+        let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        packed.write_all(bytes).expect("memory");
+        packed.finish().expect("memory")
+    }
+
+    #[test]
+    fn the_end_of_a_large_log_is_read_in_any_form() {
+        let noise = format!("Dec 20 07:00:00 n1 app[9]: {}\n", "0".repeat(970));
+        let log = noise.repeat(1100) + &"x".repeat(600_000) + "\n" + LOST;
+        let mut tar = tar::Builder::new(Vec::new());
+        let (mut header, rotated) = (tar::Header::new_gnu(), gzip(log.as_bytes()));
+        header.set_size(rotated.len() as u64);
+        tar.append_data(&mut header, "n1/\x1b[2Jmessages.1.gz", &rotated[..])
+            .expect("memory");
+        let wide = |order: fn(u16) -> [u8; 2]| {
+            format!("\u{feff}{log}")
+                .encode_utf16()
+                .flat_map(order)
+                .collect()
+        };
+        let dir = tempfile::tempdir().expect("a directory");
+        for bytes in [
+            log.trim_end().into(),
+            gzip(&tar.into_inner().expect("memory")),
+            wide(u16::to_le_bytes),
+            wide(u16::to_be_bytes),
+        ] {
+            fs::write(dir.path().join("log"), bytes).expect("a file");
+            assert_eq!(lines(dir.path()), [1102]);
+        }
+    }
+
+    #[test]
+    fn links_in_circles_and_sockets_are_left_out() {
+        let dir = tempfile::tempdir().expect("a directory");
+        fs::write(dir.path().join("log"), LOST).expect("a file");
+        for (name, target) in [
+            ("again", "."),
+            ("twice", "."),
+            ("copy", "log"),
+            ("endless", "/dev/zero"),
+        ] {
+            std::os::unix::fs::symlink(target, dir.path().join(name)).expect("a link");
+        }
+        assert_eq!(lines(dir.path()), [1]);
+    }
+
+    #[test]
+    fn unpacking_is_bounded() {
+        let mut endless = Counted {
+            inner: io::repeat(0),
+            allowance: Rc::new(Cell::new(1000)),
+            is_packed: false,
+        };
+        assert!(endless.read_to_end(&mut Vec::new()).is_err());
+        let deep = (0..=LAYERS_MAX).fold(LOST.into(), |bytes: Vec<u8>, _| gzip(&bytes));
+        assert!(
+            Input::default()
+                .open(Path::new("deep"), &deep[..], Some(0))
+                .is_err()
+        );
+    }
+
+    #[test]
+    fn other_programs_files_are_not_corosyncs() {
+        let dir = tempfile::tempdir().expect("a directory");
+        for (name, text) in [
+            ("named.conf", "logging {\n};\n"),
+            ("n1.conf", "totem {\n}\n"),
+        ] {
+            fs::write(dir.path().join(name), text).expect("a file");
+        }
+        let found = Input::default().read(dir.path()).expect("files");
+        let found: Vec<&Path> = found.iter().map(Configuration::path).collect();
+        assert_eq!(found, [dir.path().join("n1.conf")]);
+    }
+}

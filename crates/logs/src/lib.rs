@@ -1,0 +1,67 @@
+//! **Internal to ringwright: any release may change it.**
+//!
+//! This crate reads logs and the output of corosync's and Pacemaker's tools.
+//!
+//! ```text
+//! files ─ stream ─ input ─ host ─ case ─ incident
+//! ```
+//!
+//! [`input`] recognises lines in any file; [`host`] groups them by host, `names` removes names shared by several hosts, and `merge`
+//! corrects clocks;
+//! [`case`] determines which nodes were lost; [`incident`] cuts months into parts; [`facts`] lists what answers rest on, and [`story`]
+//! what came before and after, with the help of [`known`].
+
+#![expect(
+    missing_docs,
+    reason = "only `explain` uses it; names that say all have no comment"
+)]
+
+pub mod case;
+pub mod event;
+pub mod facts;
+mod files;
+pub mod host;
+pub mod incident;
+pub mod input;
+pub mod known;
+pub mod line;
+mod merge;
+mod names;
+pub mod notes;
+mod paste;
+pub mod qdevice;
+mod service;
+mod signs;
+pub mod story;
+mod stream;
+pub mod time;
+pub mod tools;
+
+use std::path::PathBuf;
+
+use ringwright_term::{Failure, File, unusable};
+
+pub use facts::Facts;
+use files::Configuration;
+pub use input::Input;
+
+/// Reads logs, outputs, directories and archives. Returns the corosync.conf files among them separately.
+pub fn read(paths: &[PathBuf]) -> Result<(Input, Vec<File>), Failure> {
+    let (mut input, mut here, mut files) = (Input::default(), Vec::new(), Vec::new());
+    for path in paths {
+        let found = input
+            .read(path)
+            .map_err(|error| unusable(&path.display().to_string(), error))?;
+        for configuration in found {
+            match configuration {
+                Configuration::Path(path) => here.push(path),
+                Configuration::Content(path, bytes) => {
+                    files.push(File::new(path.display().to_string(), bytes));
+                }
+            }
+        }
+    }
+    let mut all = ringwright_term::read(&here)?;
+    all.append(&mut files);
+    Ok((input, all))
+}
