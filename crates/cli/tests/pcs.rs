@@ -231,6 +231,11 @@ fn commands_have_the_same_effect_as_in_pcs() {
     let said: String = talkative
         .flat_map(|it| [it.begin, &it.words, "\n", &it.said])
         .collect();
+    // These warnings come and go with the hour and the date of the run.
+    let lines = said.split_inclusive('\n');
+    let said: String = lines
+        .filter(|line| !line.contains("its rule depends on the time"))
+        .collect();
     insta::assert_snapshot!("messages", said);
 }
 
