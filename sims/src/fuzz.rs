@@ -11,8 +11,8 @@ use ringwright_node::{
 use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, Frame, Header, HoldCancel, Join, Mcast, MergeDetect, RetransmitRequest,
-    Token,
+    Commit, CommitEntry, Floor, Frame, Header, HoldCancel, Join, Mcast, MergeDetect, Motion,
+    RetransmitRequest, Token,
 };
 
 /// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
@@ -285,6 +285,13 @@ impl SingleNode {
         let stats = self.node.engine().ring().stats();
         let [seq, tokens] =
             [stats.mcast_tx, stats.orf_token_rx].map(|count| u32::try_from(count).unwrap_or(0));
+        let floor = |script: &mut Script<'_>| {
+            let serial = script.u8();
+            (!serial.is_multiple_of(4)).then(|| Floor {
+                serial: (serial / 4).into(),
+                holder: script.node(),
+            })
+        };
         match script.u8() % 6 {
             0 => Frame::Token(Token {
                 header,
@@ -302,6 +309,7 @@ impl SingleNode {
                         seq: script.number(seq),
                     })
                     .collect(),
+                floor: floor(script),
             }),
             1 => {
                 let (kind, seq) = (1 + script.u8() % 2, script.number(seq));
@@ -324,7 +332,14 @@ impl SingleNode {
                 failed_list: script.nodes(),
             }),
             4 => Frame::Commit(self.commit(script, header, ring_id)),
-            _ => Frame::HoldCancel(HoldCancel { header, ring_id }),
+            _ => Frame::HoldCancel(HoldCancel {
+                header,
+                ring_id,
+                motion: floor(script).map(|floor| match floor.holder {
+                    NodeId(0) => Motion::Ask,
+                    _ => Motion::Hand(floor, script.number(seq)),
+                }),
+            }),
         }
     }
 

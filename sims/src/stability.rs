@@ -153,6 +153,7 @@ mod tests {
             nodes: 3,
             token: 1000,
             is_patient: false,
+            is_knet: false,
             token_coefficient: 0,
             loss,
             latency: 50,

@@ -8,7 +8,7 @@ use ringwright_sims::script::Store;
 use ringwright_sims::{Cluster, Rng};
 use ringwright_totem::ring::RING_SEQ_MAX;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, Frame, Header, Join, MAGIC, Mcast, MergeDetect, NORMAL, Token,
+    Commit, CommitEntry, Floor, Frame, Header, Join, MAGIC, Mcast, MergeDetect, NORMAL, Token,
 };
 
 fn ring_of_three() -> Cluster {
@@ -148,6 +148,10 @@ fn sequence_numbers_outside_the_window_are_dropped() {
             seq,
             token_seq: 1_000_000,
             ring_id,
+            floor: Some(Floor {
+                serial: 1000,
+                holder: NodeId(0),
+            }),
             ..Token::default()
         };
         c.inject(2, token.encode());
@@ -226,10 +230,7 @@ fn a_ring_recovers_from_mutated_frames() {
         c.until_one_ring();
         let message = c.multicast(1, 100);
         c.until_settled();
-        assert!(
-            [1, 2, 3]
-                .iter()
-                .all(|&node| c.delivered(node).contains(&message))
-        );
+        let has_it = |node: &u32| c.delivered(*node).contains(&message);
+        assert!([1, 2, 3].iter().all(has_it), "seed {seed}");
     }
 }

@@ -17,7 +17,7 @@ pub(crate) fn conf(links: &[&str], totem: &str) -> String {
     conf_for(3, links, totem)
 }
 
-fn conf_for(count: u32, links: &[&str], totem: &str) -> String {
+pub(crate) fn conf_for(count: u32, links: &[&str], totem: &str) -> String {
     let node = |n: u32| {
         let links = links.iter().enumerate();
         let links = links.map(|(link, network)| {

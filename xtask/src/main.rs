@@ -104,6 +104,7 @@ const LONG: &[&str] = &[
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule harsh --engine turmoil",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-replica --test schedules",
     "env RINGWRIGHT_SCHEDULES=5000 cargo test --profile sim -p ringwright-sims --test simulations under_all_faults",
+    "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations in_any_rhythm",
     "cargo test --profile sim -p ringwright-sims --test simulations -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --profile sim -p ringwright-sims --test simulations no_schedule",
     "env RINGWRIGHT_SCHEDULES=100000 RINGWRIGHT_TROUBLES=FenceDevice cargo test --profile sim -p ringwright-sims --test simulations no_schedule",

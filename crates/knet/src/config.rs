@@ -8,6 +8,7 @@ use core::time::Duration;
 use ringwright_totem::NodeId;
 
 use crate::LINKS_MAX;
+use crate::crowd::Crowd;
 
 /// Maximum number of nodes, as in the ring.
 pub const NODES_MAX: usize = 384;
@@ -239,6 +240,10 @@ impl Config {
             ping_precision: options.ping_precision.unwrap_or(2048),
             pong_count,
         }
+    }
+
+    pub(crate) fn crowd(&self) -> Option<Crowd> {
+        Crowd::of(self.nodes.len())
     }
 
     pub(crate) fn priority_of(&self, link: u8) -> u8 {

@@ -106,7 +106,7 @@ impl Host {
             let (priority, timing) = (config.priority_of(number), config.timing(number));
             let mut link =
                 kept.unwrap_or_else(|| Link::new(now, number, address, priority, timing));
-            (link.priority, link.timing) = (priority, timing);
+            (link.priority, link.timing, link.crowd) = (priority, timing, config.crowd());
             self.links.push(link);
         }
         former

@@ -80,11 +80,13 @@ extern crate std;
 #[doc(hidden)]
 pub mod compress;
 mod config;
+mod crowd;
 pub mod crypto;
 mod event;
 mod fragment;
 mod fresh;
 mod host;
+mod hosts;
 mod inbox;
 mod knet;
 mod link;

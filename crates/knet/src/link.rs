@@ -18,8 +18,9 @@ use ringwright_totem::ring::LinkHint;
 
 use crate::Cause;
 use crate::config::LinkTiming;
+use crate::crowd::Crowd;
 use crate::fresh::Questions;
-use crate::mtu::Discovery;
+use crate::mtu::{self, Discovery};
 use crate::round_trip::RoundTrip;
 use crate::stats::LinkStats;
 
@@ -71,6 +72,17 @@ struct Refusal {
     until: Instant,
 }
 
+/// What speaks for a check of a link in a large cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Need {
+    /// No message has left since the last ping, or since the node's last message.
+    None,
+    /// The first such message left at this time.
+    Since(Instant),
+    /// There are other signs that the path is broken.
+    Urgent,
+}
+
 /// One link to one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
@@ -78,6 +90,7 @@ pub(crate) struct Link {
     pub(crate) address: SocketAddr,
     pub(crate) priority: u8,
     pub(crate) timing: LinkTiming,
+    pub(crate) crowd: Option<Crowd>,
     pub(crate) is_up: bool,
     /// Pongs since the link went down.
     pongs: u32,
@@ -107,6 +120,7 @@ pub(crate) struct Link {
     /// When the last message left, and the number of messages since the last ping.
     carried: Option<Instant>,
     load: u32,
+    need: Need,
     /// True if messages in flight were resent because of this silence.
     pub(crate) is_resent: bool,
     /// Prompt answers on other links while this one is silent.
@@ -128,6 +142,7 @@ impl Link {
             address,
             priority,
             timing,
+            crowd: None,
             is_up: false,
             pongs: 0,
             first_ping: None,
@@ -146,6 +161,7 @@ impl Link {
             unanswered_since: now,
             carried: None,
             load: 0,
+            need: Need::None,
             is_resent: false,
             evidence: 0,
             path: Discovery::new(now),
@@ -180,8 +196,12 @@ impl Link {
             .carried
             .is_some_and(|at| at >= pinged + IDLE_CHECK_INTERVAL);
         let wait = match (self.is_up, self.unanswered) {
-            (true, 0) if is_redundant && self.load >= BUSY => CHECK_INTERVAL,
-            (true, 0) if is_redundant && is_idle_due => IDLE_CHECK_INTERVAL,
+            (true, 0) if is_redundant && self.load >= BUSY => {
+                self.check_after(pinged, CHECK_INTERVAL)
+            }
+            (true, 0) if is_redundant && is_idle_due => {
+                self.check_after(pinged, IDLE_CHECK_INTERVAL)
+            }
             (true, 0) => interval,
             (true, _) if is_redundant && self.carried.is_some() => {
                 self.retry_after(pinged).min(repeat)
@@ -198,7 +218,23 @@ impl Link {
         } else {
             wait
         };
-        pinged + wait.max(self.patience()).min(interval)
+        let pause = self.crowd.map_or(Duration::ZERO, Crowd::ping_pause);
+        pinged + wait.max(pause).max(self.patience()).min(interval)
+    }
+
+    /// Returns the time from the last ping to the check of a link that carries messages: `usual`, except in a large cluster.
+    fn check_after(&self, pinged: Instant, usual: Duration) -> Duration {
+        match (self.crowd, self.need) {
+            (None, _) | (_, Need::Urgent) => usual,
+            (Some(crowd), Need::Since(since)) => usual.max(since + crowd.grace() - pinged),
+            (Some(_), Need::None) => self.timing.ping_interval,
+        }
+    }
+
+    /// Returns the time between two checks that the path still carries its MTU.
+    pub(crate) fn mtu_check_interval(&self) -> Duration {
+        let large = self.crowd.map(|_| self.timing.ping_timeout);
+        mtu::CHECK_INTERVAL.max(large.unwrap_or_default())
     }
 
     /// Returns the time between an unanswered ping and the next: as long as the silence so far, or until it becomes significant.
@@ -236,7 +272,7 @@ impl Link {
         self.pinged = Some(now);
         self.questions.ask(now);
         self.is_doubted = false;
-        self.load = 0;
+        (self.load, self.need) = (0, Need::None);
         if self.unanswered == 0 {
             self.unanswered_since = now;
         }
@@ -387,8 +423,18 @@ impl Link {
         self.evidence = 0;
     }
 
+    /// A message arrived on this link. If only the other direction is broken, the node will notice, and send one on a detour.
+    pub(crate) fn confirm(&mut self) {
+        if self.need != Need::Urgent {
+            self.need = Need::None;
+        }
+    }
+
     /// A message leaves on this link.
     pub(crate) fn carry(&mut self, now: Instant, bytes: usize) {
+        if self.need == Need::None {
+            self.need = Need::Since(now);
+        }
         self.carried = Some(now);
         self.load = self.load.saturating_add(1);
         self.stats.sent.data.add(bytes);
@@ -398,6 +444,7 @@ impl Link {
     pub(crate) fn check_soon(&mut self, now: Instant) {
         self.carried = Some(now);
         self.load = self.load.max(BUSY);
+        self.need = Need::Urgent;
     }
 
     /// Returns when the newest answered ping left: earlier datagrams have probably arrived.

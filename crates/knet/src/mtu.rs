@@ -23,7 +23,7 @@ const ATTEMPTS: u8 = 4;
 /// Minimum time to wait for a reply.
 const WAIT_MIN: Duration = Duration::from_millis(50);
 /// Time between two checks that the path still carries the known MTU.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns how many bytes of a message fit into a packet on a path that carries IP packets of `size` bytes: what
 /// `corosync-cfgtool -n` calls the MTU.
@@ -102,14 +102,14 @@ impl Discovery {
         self.next_trial
     }
 
-    /// Returns the size to try if a probe is due. `wait` is the time that a reply may take, `interval` the time between searches, and
-    /// `answered` when the newest answered ping left: while pings go unanswered, so do probes of any size.
+    /// Returns the size to try if a probe is due. `wait` is the time that a reply may take, `check` and `interval` the times between
+    /// checks and between searches, and `answered` when the newest answered ping left: while pings go unanswered, so do probes of any size.
     pub(crate) fn poll(
         &mut self,
         now: Instant,
         answered: Instant,
         wait: Duration,
-        interval: Duration,
+        (check, interval): (Duration, Duration),
     ) -> Option<u16> {
         if now < self.next_trial {
             return None;
@@ -144,7 +144,7 @@ impl Discovery {
         let Some(aim) = aim else {
             self.searching = false;
             self.next_search = now + interval;
-            self.next_trial = now + CHECK_INTERVAL.min(interval);
+            self.next_trial = now + check.min(interval);
             return None;
         };
         self.trial = Some(Pending {
@@ -194,7 +194,7 @@ impl Discovery {
     }
 
     /// A reply arrived. Returns false if it matches no pending probe.
-    pub(crate) fn reply(&mut self, now: Instant, size: u16) -> bool {
+    pub(crate) fn reply(&mut self, now: Instant, size: u16, check: Duration) -> bool {
         let Some(trial) = self.trial.take_if(|trial| trial.size == size) else {
             return false;
         };
@@ -202,7 +202,7 @@ impl Discovery {
         self.next_trial = if self.searching {
             now
         } else {
-            self.next_search.min(now + CHECK_INTERVAL)
+            self.next_search.min(now + check)
         };
         true
     }
@@ -255,12 +255,12 @@ mod tests {
     ) -> Duration {
         let (mut now, wait) = (start, Duration::from_millis(1));
         loop {
-            let aim = path.poll(now, now, wait, Duration::from_secs(30));
+            let aim = path.poll(now, now, wait, (CHECK_INTERVAL, Duration::from_secs(30)));
             match (aim, host_mtu) {
                 (Some(aim), Some(mtu)) if aim > mtu => path.limit(now, mtu),
                 (Some(aim), _) => {
                     path.sent(aim);
-                    assert!(aim > carries || path.reply(now, aim));
+                    assert!(aim > carries || path.reply(now, aim, CHECK_INTERVAL));
                 }
                 (None, _) if !path.searching && path.trial.is_none() => return now - start,
                 (None, _) => {}
@@ -290,7 +290,12 @@ mod tests {
         assert_eq!(path.size(), 1500);
         let next = path.deadline();
         assert!(next <= Instant::ZERO + Duration::from_secs(3));
-        let aim = path.poll(next, next, Duration::ZERO, Duration::from_secs(30));
+        let aim = path.poll(
+            next,
+            next,
+            Duration::ZERO,
+            (CHECK_INTERVAL, Duration::from_secs(30)),
+        );
         assert_eq!(aim, Some(1500));
         search(&mut path, next, 1400, Some(1500));
         assert_eq!(path.size(), 1400);

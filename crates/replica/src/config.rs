@@ -16,6 +16,7 @@ pub struct Config {
     pub(crate) version: u32,
     pub(crate) is_volatile: bool,
     pub(crate) has_own_store: bool,
+    pub(crate) is_direct: bool,
     pub(crate) commands: u64,
 }
 
@@ -36,6 +37,7 @@ impl Config {
             version: 0,
             is_volatile: false,
             has_own_store: false,
+            is_direct: false,
             commands: 0,
         }
     }
@@ -92,6 +94,14 @@ impl Config {
     #[must_use]
     pub fn with_own_store(mut self, has_own_store: bool) -> Self {
         self.has_own_store = has_own_store;
+        self
+    }
+
+    /// Declares that the caller carries out [`Output::SendDirect`](crate::Output::SendDirect). A command is then committed after one
+    /// round trip, without another turn of the ring. Default: no.
+    #[must_use]
+    pub fn with_direct(mut self, is_direct: bool) -> Self {
+        self.is_direct = is_direct;
         self
     }
 

@@ -22,10 +22,18 @@ pub(crate) struct Following {
     pub(crate) majority: u64,
     /// Index up to which all holders of leases have too.
     pub(crate) committed: u64,
-    /// Index up to which this member has stored the log, has reported it, and has received its own report.
+    /// Index up to which this member has stored the log, has reported it in any way, has done so through the ring, and has received that
+    /// report.
     pub(crate) saved: u64,
     pub(crate) reported: u64,
+    pub(crate) ordered: u64,
     pub(crate) delivered: u64,
+    /// Reports go through the ring until they reach the entry before the last reminder, and until this time.
+    pub(crate) reminded: u64,
+    pub(crate) ordered_until: Duration,
+    /// The last entry when this member sent a reminder, and since when and at which committed index it waits for later ones.
+    pub(crate) reminder_sent: u64,
+    pub(crate) waiting: Option<(Duration, u64)>,
     pub(crate) barrier: Option<ReadBarrier>,
     /// Entry of the voters that this member has proposed to change.
     pub(crate) proposed: u64,
@@ -41,7 +49,7 @@ pub(crate) struct ReadBarrier {
     pub(crate) number: u64,
     pub(crate) sent: Duration,
     pub(crate) lease: bool,
-    /// Raft's read index: what the majority had stored when the ring delivered the barrier to this member.
+    /// Raft's read index: the last entry before the barrier in the ring's order.
     pub(crate) read_index: Option<u64>,
     pub(crate) acks: BTreeSet<u32>,
     pub(crate) reads: Vec<u64>,
@@ -68,9 +76,17 @@ impl Following {
     }
 
     /// Records up to which index a member has stored the log.
-    pub(crate) fn on_stored(&mut self, from: u32, index: u64, voters: &BTreeSet<u32>) {
-        self.stored.insert(from, index);
-        let indices = || voters.iter().map(|node| self.stored_by(*node));
+    pub(crate) fn note_stored(&mut self, from: u32, index: u64) {
+        let stored = self.stored.entry(from).or_default();
+        *stored = index.max(*stored);
+    }
+
+    /// Finds up to which index a majority has stored the log. These are the `voters` at the entry `end`; later ones aren't known here.
+    pub(crate) fn count(&mut self, voters: &BTreeSet<u32>, end: u64) {
+        if self.majority >= end {
+            return;
+        }
+        let indices = || voters.iter().map(|node| self.stored_by(*node).min(end));
         let has_majority =
             |index: &u64| indices().filter(|it| it >= index).count() > voters.len() / 2;
         self.majority = indices().filter(has_majority).fold(self.majority, u64::max);
@@ -127,13 +143,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_majority_index_follows_the_voters() {
+    fn the_majority_index_follows_the_voters_up_to_the_last_known_entry() {
         let mut following = Following::new(Term::default(), 5, 1);
         let mut on_stored = |from, index| {
-            following.on_stored(from, index, &[1, 2, 3].into());
+            following.note_stored(from, index);
+            following.count(&[1, 2, 3].into(), 8);
             following.majority
         };
-        let known = [(1, 7), (4, 7), (2, 6), (3, 9)].map(|(from, index)| on_stored(from, index));
-        assert_eq!(known, [0, 0, 6, 7]);
+        let known =
+            [(1, 7), (4, 7), (2, 6), (3, 9), (2, 9)].map(|(from, index)| on_stored(from, index));
+        assert_eq!(known, [0, 0, 6, 7, 8]);
     }
 }

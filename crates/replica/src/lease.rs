@@ -3,7 +3,7 @@
 //! A member requests a lease with a read barrier, which all members deliver at the same point of the order. Until the lease expires, no
 //! member commits a command that the holder hasn't stored, and no term begins unless the holder has given it up. So its copy has everything that any
 //! client was answered, unless some of its stored entries aren't committed yet (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases",
-//! 2014).
+//! 2014). A member that didn't know of the lease yet has only committed entries before the barrier, and the lease begins after those.
 
 use alloc::collections::BTreeMap;
 use core::time::Duration;

@@ -67,6 +67,8 @@ pub(crate) enum TermMessage {
     },
     /// The sender is making a snapshot for this member.
     Wait(u32),
+    /// The sender misses reports of what is stored.
+    Reminder,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -17,6 +17,9 @@ use crate::{Replica, State};
 pub enum Output {
     /// Send this message to the group, including this member.
     Send(Vec<u8>),
+    /// Send this message to each other member, past the ring, for its [`Replica::on_direct`]. It may be lost. Only with
+    /// [`Config::with_direct`](crate::Config::with_direct).
+    SendDirect(Vec<u8>),
     /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together, in order.
     Save {
         /// Number of the record.

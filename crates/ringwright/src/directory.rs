@@ -295,7 +295,7 @@ impl Directory {
     ) {
         let (mut due, mut introductions) = (
             Instant::now(),
-            node.listen(Topic::Addresses, CALLS_MAX).await,
+            node.listen(Topic::Addresses, &[], CALLS_MAX).await,
         );
         loop {
             let mut accepted = None;

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use ringwright_node::{
     Config, ConfigError, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
-use tokio::sync::{Mutex, mpsc, watch};
+use tokio::sync::{Mutex, watch};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
@@ -25,7 +25,7 @@ use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::journal::{HostEvent, Journal, Start};
 use crate::log::Log;
-use crate::request::{Control, Inbox, SessionRequest, Topic, Until, channels};
+use crate::request::{Control, Inbox, Listener, SessionRequest, Topic, Until, channels};
 use crate::resources::{self, Resources};
 use crate::sessions::{Dropped, Sessions};
 use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport, host};
@@ -77,8 +77,8 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     consecutive_batches: u32,
     /// Datagrams to send together.
     outgoing: Vec<(Target, Bytes)>,
-    /// Gets the datagrams that aren't for the ring.
-    listeners: [Option<mpsc::Sender<Bytes>>; Topic::COUNT],
+    /// These get the datagrams that aren't for the ring.
+    listeners: Vec<Listener>,
     /// Reports whether the node's address is on this machine.
     address: watch::Receiver<bool>,
     /// True while the sender of `address` exists.
@@ -240,7 +240,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             batch: Batch::new(),
             consecutive_batches: 0,
             outgoing: Vec::new(),
-            listeners: Default::default(),
+            listeners: Vec::new(),
             address,
             is_address_watched: true,
             counters: Counters::default(),
@@ -297,8 +297,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             self.bind_if_due().await?;
             self.handle_batch().await?;
             self.handle_link_hints().await?;
-            self.handle_timeout().await?;
+            // A node that has the floor sends at its timeout, so these messages share packets.
             self.take_requests();
+            self.handle_timeout().await?;
             self.handle_outputs().await?;
             self.settle_journal();
             self.check_conditions();
@@ -445,9 +446,13 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         let now = self.clock.now();
         while let Some(datagram) = self.batch.pop_front() {
             if let Some((topic, content)) = Topic::split(&datagram) {
-                if let Some(Some(listener)) = self.listeners.get(topic) {
+                let is_meant =
+                    |it: &&Listener| it.topic as usize == topic && content.starts_with(&it.key);
+                if let Some(listener) = self.listeners.iter().find(is_meant) {
                     // Its sender repeats it.
-                    let _ = listener.try_send(content);
+                    let _ = listener
+                        .contents
+                        .try_send(content.slice(listener.key.len()..));
                 }
                 continue;
             }

@@ -14,7 +14,7 @@ use tokio::sync::{OnceCell, mpsc, oneshot, watch};
 
 use crate::clock::Clock;
 use crate::feed::{NodeEvent, Reader, Source};
-use crate::request::{Control, Outbox, SessionRequest, Topic};
+use crate::request::{Control, Listener, Outbox, SessionRequest, Topic};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
 use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
@@ -77,15 +77,21 @@ impl Node {
         Builder::new(me)
     }
 
-    /// Returns the datagrams on a topic, of which `room` may wait.
-    pub(crate) async fn listen(&self, topic: Topic, room: usize) -> mpsc::Receiver<Bytes> {
-        let (sender, datagrams) = mpsc::channel(room);
+    /// Returns the datagrams on a topic that begin with `key`, without it. Up to `room` of them may wait.
+    pub(crate) async fn listen(
+        &self,
+        topic: Topic,
+        key: &[u8],
+        room: usize,
+    ) -> mpsc::Receiver<Bytes> {
+        let (contents, datagrams) = mpsc::channel(room);
+        let listener = Listener {
+            topic,
+            key: key.to_vec(),
+            contents,
+        };
         // If the loop is gone, the channel is closed.
-        let _ = self
-            .outbox
-            .control
-            .send(Control::Listen(topic, sender))
-            .await;
+        let _ = self.outbox.control.send(Control::Listen(listener)).await;
         datagrams
     }
 

@@ -26,15 +26,14 @@ const CONTROLS_MAX: usize = 32;
 const DIRECT: &[u8; 8] = b"rwdirect";
 
 /// The subject of a datagram that isn't for the ring.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Topic {
     Leases,
     Addresses,
+    Replicas,
 }
 
 impl Topic {
-    pub(crate) const COUNT: usize = 2;
-
     /// Returns the beginning of a datagram. knet writes the receiver into its last four bytes.
     pub(crate) fn header(self) -> Vec<u8> {
         [&DIRECT[..], &[self as u8, 0, 0, 0, 0]].concat()
@@ -45,6 +44,14 @@ impl Topic {
         let (header, content) = datagram.strip_prefix(DIRECT)?.split_first_chunk::<5>()?;
         Some((header[0].into(), datagram.slice_ref(content)))
     }
+}
+
+/// Gets the datagrams on a topic whose content begins with `key`, without that key.
+#[derive(Debug)]
+pub(crate) struct Listener {
+    pub(crate) topic: Topic,
+    pub(crate) key: Vec<u8>,
+    pub(crate) contents: mpsc::Sender<Bytes>,
 }
 
 /// A closure to run on the node.
@@ -74,8 +81,8 @@ pub(crate) enum Control {
     Statistics(oneshot::Sender<Statistics>),
     /// Sends datagrams that begin with a [`Topic::header`], past the ring. They may be lost.
     Direct(Vec<(NodeId, Bytes)>),
-    /// Passes the content of those that arrive on a topic to this channel.
-    Listen(Topic, mpsc::Sender<Bytes>),
+    /// Passes those that arrive to a listener, in place of an earlier one for the same.
+    Listen(Listener),
     /// Leaves the cluster cleanly.
     Leave,
 }

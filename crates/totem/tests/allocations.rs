@@ -104,6 +104,9 @@ impl Ring {
             );
         }
         self.settle();
+        while self.delivered - before < 3 * count {
+            self.wait();
+        }
         assert_eq!(self.delivered - before, 3 * count);
     }
 }

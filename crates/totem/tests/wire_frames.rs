@@ -9,8 +9,9 @@ use proptest::prelude::*;
 use ringwright_totem::wire::packet::{PACKET_HEADER_LEN, PIECE_OVERHEAD, Packet};
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, ENCAPSULATED, Frame, Header, HoldCancel, Join, Kind, MCAST_HEADER_LEN,
-    Malformed, Mcast, MergeDetect, NORMAL, RTR_MAX, RetransmitRequest, Token,
+    Commit, CommitEntry, ENCAPSULATED, Floor, Frame, Header, HoldCancel, Join, Kind,
+    MCAST_HEADER_LEN, Malformed, Mcast, MergeDetect, Motion, NORMAL, RTR_MAX, RetransmitRequest,
+    Token,
 };
 use ringwright_totem::{NodeId, RingId};
 
@@ -89,6 +90,7 @@ fn recorded_token_matches_corosyncs_log() {
             fcc: 0,
             retrans_flg: 0,
             rtr: vec![RetransmitRequest { ring_id, seq: 0x61 }],
+            floor: None,
         })
     );
 }
@@ -232,6 +234,24 @@ fn bytes(max: usize) -> impl Strategy<Value = Bytes> {
     vec(any::<u8>(), 0..=max).prop_map(Bytes::from)
 }
 
+fn floor() -> impl Strategy<Value = Floor> {
+    (any::<u32>(), node()).prop_map(|(serial, holder)| Floor { serial, holder })
+}
+
+fn hold_cancel() -> impl Strategy<Value = Frame> {
+    let motion = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
+        0 => Motion::Ask,
+        _ => Motion::Hand(floor, seq),
+    });
+    (header(), ring(), proptest::option::of(motion)).prop_map(|(header, ring_id, motion)| {
+        Frame::HoldCancel(HoldCancel {
+            header,
+            ring_id,
+            motion,
+        })
+    })
+}
+
 fn token() -> impl Strategy<Value = Frame> {
     let request =
         (ring(), any::<u32>()).prop_map(|(ring_id, seq)| RetransmitRequest { ring_id, seq });
@@ -242,10 +262,17 @@ fn token() -> impl Strategy<Value = Frame> {
         node(),
         ring(),
         any::<i32>(),
-        vec(request, 0..=RTR_MAX),
+        (vec(request, 0..=RTR_MAX), proptest::option::of(floor())),
     )
         .prop_map(
-            |(header, [seq, token_seq, aru, backlog, fcc], aru_addr, ring_id, retrans_flg, rtr)| {
+            |(
+                header,
+                [seq, token_seq, aru, backlog, fcc],
+                aru_addr,
+                ring_id,
+                retrans_flg,
+                (rtr, floor),
+            )| {
                 Frame::Token(Token {
                     header,
                     seq,
@@ -257,6 +284,7 @@ fn token() -> impl Strategy<Value = Frame> {
                     fcc,
                     retrans_flg,
                     rtr,
+                    floor,
                 })
             },
         )
@@ -347,8 +375,7 @@ fn frame() -> impl Strategy<Value = Frame> {
                 ring_id,
             })
         }),
-        (header(), ring())
-            .prop_map(|(header, ring_id)| Frame::HoldCancel(HoldCancel { header, ring_id })),
+        hold_cancel(),
     ]
 }
 

@@ -162,6 +162,7 @@ fn foreign_frames_are_identified() {
     let ours = HoldCancel {
         header: Header::new(NodeId(1)),
         ring_id: RING,
+        motion: None,
     }
     .encode();
     for (start, foreign) in [

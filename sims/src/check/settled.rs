@@ -4,11 +4,13 @@
 //! Source: "The Totem single-ring ordering and membership protocol", section 7 (termination of the membership algorithm);
 //! votequorum(5) for the verdict: a majority is quorate, unless `wait_for_all` is still waiting to see every node once.
 
-use ringwright_node::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+
 use ringwright_node::ring::PhaseName;
+use ringwright_node::{Event, NodeId};
 
 use super::{Violation, quorum, self_delivery};
-use crate::history::{History, Incarnation};
+use crate::history::{History, Incarnation, RecordKind};
 use crate::settings::Settings;
 use crate::world::World;
 
@@ -69,6 +71,38 @@ pub fn together<W: World>(world: &W, settings: &Settings) -> Result<(), Violatio
         }
     }
     Ok(())
+}
+
+/// Returns true if each message of the present ring has reached its whole group. Its sender has it first.
+pub(crate) fn has_spread(history: &History) -> bool {
+    let mut groups = BTreeMap::<_, BTreeSet<NodeId>>::new();
+    let mut missing = BTreeMap::<_, BTreeSet<NodeId>>::new();
+    for record in &history.records {
+        let node = record.life.node;
+        match &record.kind {
+            RecordKind::Event(Event::Regular(_)) => missing.clear(),
+            RecordKind::Membership { group, members, .. } => {
+                let members: BTreeSet<_> = members.iter().map(|it| it.node).collect();
+                for (_, nodes) in missing.iter_mut().filter(|((its, _), _)| *its == group) {
+                    nodes.retain(|node| members.contains(node));
+                }
+                groups.insert((node, group), members);
+            }
+            RecordKind::Delivered {
+                message: Some(message),
+                group,
+                ..
+            } => {
+                let members = || groups.get(&(node, group)).cloned().unwrap_or_default();
+                missing
+                    .entry((group, message))
+                    .or_insert_with(members)
+                    .remove(&node);
+            }
+            _ => {}
+        }
+    }
+    missing.values().all(BTreeSet::is_empty)
 }
 
 /// Returns the latest life of each running node.

@@ -239,6 +239,7 @@ impl<W: World> Cluster<W> {
         let settings = self.settings.clone();
         self.until("a settled cluster", |world| {
             check::settled::check(world, &settings).is_ok()
+                && check::settled::has_spread(world.history())
         })
     }
 

@@ -42,6 +42,8 @@ pub struct Site {
     pub token_coefficient: u32,
     /// True if `totem.failure_detection` is `patient`, false if it is `fast`.
     pub is_patient: bool,
+    /// True if the transport is knet, without encryption; false for udpu.
+    pub is_knet: bool,
     /// The datagrams lost per thousand from the fault on, in every direction.
     pub loss: u32,
     /// The minimum latency of a datagram, µs; up to the same amount is added at random.
@@ -81,8 +83,9 @@ impl Site {
             ..
         } = self;
         let detection = if self.is_patient { "patient" } else { "fast" };
+        let transport = if self.is_knet { "knet" } else { "udpu" };
         let mut conf = format!(
-            "totem {{\n version: 2\n cluster_name: bench\n transport: udpu\n secauth: off\n token: {token}\n \
+            "totem {{\n version: 2\n cluster_name: bench\n transport: {transport}\n secauth: off\n token: {token}\n \
              token_coefficient: {token_coefficient}\n failure_detection: {detection}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
         );
         // The network reserved for benchmarks.
@@ -325,74 +328,4 @@ impl Experiment {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn trial(implementation: Implementation, fault: Fault) -> Trial {
-        let site = Site {
-            implementation,
-            nodes: 4,
-            token: 1000,
-            is_patient: false,
-            token_coefficient: 0,
-            loss: 0,
-            latency: 50,
-        };
-        Trial {
-            site,
-            fault,
-            seed: 3,
-        }
-    }
-
-    fn time(implementation: Implementation, fault: Fault) -> Duration {
-        let measured = trial(implementation, fault).run().expect("a valid file");
-        measured.time.expect("a ring in time")
-    }
-
-    #[test]
-    fn corosync_detects_a_silent_member_after_token_and_consensus() {
-        for fault in [Fault::Kill, Fault::Cut, Fault::Halves] {
-            let time = time(Implementation::Corosync3_1_7, fault);
-            // 1 s and 1.2 s; the token was last seen at most one hold time, 180 ms, before the fault.
-            let (least, most) = (Duration::from_secs(2), Duration::from_secs(3));
-            assert!((least..most).contains(&time), "{fault}: {time:?}");
-        }
-    }
-
-    #[test]
-    fn a_graceful_leave_needs_no_timeout() {
-        for implementation in [Implementation::Corosync3_1_7, Implementation::Ringwright] {
-            let time = time(implementation, Fault::Leave);
-            assert!(
-                time < Duration::from_millis(20),
-                "{implementation}: {time:?}"
-            );
-        }
-    }
-
-    /// Some of the sixteen nodes are still discovering others while a commit token is already passed around.
-    #[test]
-    fn a_boot_waits_for_no_timeout() {
-        for seed in 0..8 {
-            let mut trial = trial(Implementation::Ringwright, Fault::Boot);
-            (trial.site.nodes, trial.seed) = (16, seed);
-            let measured = trial.run().expect("a valid file");
-            let time = measured.time.expect("a ring in time");
-            // The starts themselves take 100 ms, the token timeout is 1 s.
-            assert!(time < Duration::from_millis(300), "{seed}: {time:?}");
-        }
-    }
-
-    #[test]
-    fn every_fault_converges_reproducibly() {
-        for fault in Fault::ALL {
-            let trial = trial(Implementation::Ringwright, fault);
-            let measured = trial.run().expect("a valid file");
-            assert!(measured.time.is_some(), "{fault}");
-            assert!(measured.rings >= 1, "{fault}");
-            assert!(measured.traffic.all().datagrams > 0, "{fault}");
-            assert_eq!(trial.run(), Ok(measured), "{fault}");
-        }
-    }
-}
+mod tests;

@@ -37,6 +37,18 @@ fn every_fault_is_measured_on_both_programs() {
 }
 
 #[test]
+#[ignore = "long: real daemons and etcd, for two minutes"]
+fn long_size_and_distance_are_measured() {
+    for args in ["scale --nodes 4 --rolling", "distance --round-trips 10"] {
+        let figures = runs(&args.split(' ').collect::<Vec<_>>());
+        assert!(figures.len() > 10, "{figures:#?}");
+        for figure in figures {
+            assert!(figure["value"].as_f64().is_some(), "{figure}");
+        }
+    }
+}
+
+#[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn every_ring_is_measured_with_every_size() {
     let args = "throughput --sizes 64,40000 --seconds 1 --repeats 1";

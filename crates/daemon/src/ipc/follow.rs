@@ -59,7 +59,12 @@ async fn handle_batch(
                 hub.groups.deliver_part(&group, from, &part);
             }
             NodeEvent::Node(event) => {
-                is_map_stale |= !matches!(event, Event::Ring(_) | Event::Undeliverable { .. });
+                is_map_stale |= match event {
+                    Event::Ring(_) | Event::Undeliverable { .. } => false,
+                    // Each member sends one, and the end of the synchronisation follows.
+                    Event::ConfigVersion { .. } => !progress.is_running,
+                    _ => true,
+                };
                 hub.on_event(event, progress).await;
             }
             _ => {}

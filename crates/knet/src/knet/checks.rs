@@ -10,24 +10,30 @@ use ringwright_totem::{Instant, NodeId};
 use super::Knet;
 use crate::link::CHECK_INTERVAL;
 use crate::packet::{Body, RelayedPing};
+use crate::policy::LinkSet;
 use crate::{DropReason, Output, Rejected};
 
 /// The ring pings a host again within this time only if it hasn't answered.
 const REPEAT_MAX: Duration = Duration::from_millis(20);
-/// Silence after which a path counts as broken: the ring would have excluded a dead host by then.
+/// Silence after which a path counts as broken: the ring would have excluded a dead host by then. A large one takes longer.
 const BROKEN_SILENCE: Duration = Duration::from_secs(1);
 
 impl Knet {
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
+        let crowd = self
+            .config
+            .crowd()
+            .map(|crowd| crowd.routes_delay(self.hosts.len()));
+        let broken = BROKEN_SILENCE + crowd.unwrap_or_default();
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
         let is_repeated = before.is_some_and(|before| now - before <= REPEAT_MAX);
         // The answer waits behind a long message, of which the ring sees nothing until it is whole.
         let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
         // The relay may be paused, so don't wait for its answer.
-        let is_relayed = host.detour.is_some()
-            && host.all_up_links(|link| link.is_silent_for(now, BROKEN_SILENCE));
+        let is_relayed =
+            host.detour.is_some() && host.all_up_links(|link| link.is_silent_for(now, broken));
         if is_sending || is_relayed {
             self.outbox.outputs.push_back(Output::Relayed(node));
         }
@@ -53,6 +59,13 @@ impl Knet {
         }
     }
 
+    /// Pings the links to the host at `index` like busy ones.
+    pub(super) fn check_links(&mut self, now: Instant, index: usize) {
+        let host = &mut self.hosts[index];
+        host.links.iter_mut().for_each(|link| link.check_soon(now));
+        self.wake = self.wake.min(host.next_ping(LinkSet::ALL, now));
+    }
+
     /// Sends a ping or an answer through the member `through`, and tests the links to the node at once.
     fn relay_ping(
         &mut self,
@@ -62,9 +75,7 @@ impl Knet {
         is_answer: bool,
         time: u64,
     ) {
-        let host = &mut self.hosts[index];
-        host.links.iter_mut().for_each(|link| link.check_soon(now));
-        self.wake = self.wake.min(now);
+        self.check_links(now, index);
         let ping = RelayedPing {
             relaying: self.relaying_to(index),
             is_answer,

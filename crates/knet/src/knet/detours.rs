@@ -1,11 +1,9 @@
 //! Members forward messages between nodes that can't reach each other.
 //!
-//! Each ringwright member advertises to its neighbours which nodes it reaches, and over how many hops. libknet ignores such packets. A
-//! node that hears nothing from a peer also sends its messages to the neighbour with the shortest route. Duplicates are dropped on
-//! arrival, so a detour taken too early costs only its traffic.
+//! A node that hears nothing from a peer also sends its messages to the neighbour that has advertised the shortest route. Duplicates are
+//! dropped on arrival, so a detour taken too early costs only its traffic.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use ringwright_totem::{Instant, NodeId};
 
@@ -18,21 +16,11 @@ use crate::{DropReason, Event, PacketType};
 
 /// Maximum number of members that forward a packet.
 const HOPS_MAX: u8 = 8;
-/// Time between two advertisements, longer in large clusters.
-const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
-/// Changes are advertised at once, but only after this time for each peer since the last advertisement. Otherwise each link that comes up
-/// in a starting cluster would cost a packet to every node.
-const ROUTES_PAUSE: Duration = Duration::from_millis(2);
-/// Maximum number of routes in a packet, which then fits every path.
-const ROUTES_MAX: usize = 64;
 /// Messages remembered that were forwarded to nodes without detours: their fragments must share a number.
 const RENUMBERED_MAX: usize = 64;
 
-/// A detour is reported after this time: at first, a dead node seems reachable over members that haven't noticed its death yet.
-const REPORT_DELAY: Duration = Duration::from_secs(3);
-
 /// Reports how a node is reached unless the last event did.
-fn report(outbox: &mut Outbox, host: &mut Host) {
+pub(super) fn report(outbox: &mut Outbox, host: &mut Host) {
     let (node, reach) = (host.id, host.reach.0);
     let was = core::mem::replace(&mut host.reported, reach);
     if reach == was {
@@ -46,10 +34,36 @@ fn report(outbox: &mut Outbox, host: &mut Host) {
     });
 }
 
+/// Returns the route to a node over a neighbour, if that can take messages.
+fn usable_route(relay: &Host, node: NodeId) -> Option<Route> {
+    let route = relay.is_direct().then(|| relay.routes.get(&node))??;
+    (relay.id != node && (1..HOPS_MAX).contains(&route.hops)).then_some(*route)
+}
+
 impl Knet {
-    /// Updates the detours after a change of links.
+    /// Updates all detours.
     pub(super) fn reroute(&mut self, now: Instant) {
         self.reroute_hosts(now, 0..self.hosts.len());
+    }
+
+    /// Updates the detours that depend on the links to the host at `index`.
+    pub(super) fn reroute_around(&mut self, now: Instant, index: usize) {
+        let concerned =
+            (0..self.hosts.len()).filter(|&to| to == index || self.may_reroute(index, to));
+        self.reroute_hosts(now, concerned.collect::<Vec<_>>());
+    }
+
+    /// Returns true if the host at `relay` is the relay to the one at `to`, or a better one.
+    fn may_reroute(&self, relay: usize, to: usize) -> bool {
+        let (relay, to) = (&self.hosts[relay], &self.hosts[to]);
+        let offer = || usable_route(relay, to.id).map(|route| (route.hops, relay.id));
+        match to.detour {
+            None => offer().is_some(),
+            Some((chosen, _)) if chosen == relay.id => true,
+            // No route is shorter than one hop.
+            Some((chosen, route)) if route.hops == 1 && chosen < relay.id => false,
+            Some((chosen, route)) => offer().is_some_and(|offer| offer < (route.hops, chosen)),
+        }
     }
 
     /// Updates the detours to the hosts at these indices.
@@ -81,13 +95,6 @@ impl Knet {
         self.wake = now;
     }
 
-    pub(super) fn advertise_soon(&mut self, now: Instant) {
-        let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
-        let soon = now.max(self.last_routes + ROUTES_PAUSE * peers);
-        self.next_routes = self.next_routes.min(soon);
-        self.wake = self.wake.min(soon);
-    }
-
     /// Returns true if messages to the host at `index` also go through its relay.
     pub(super) fn takes_detour(&self, now: Instant, index: usize) -> bool {
         let host = &self.hosts[index];
@@ -116,87 +123,21 @@ impl Knet {
 
     /// Returns the neighbour with the shortest route to a node, one that answers if possible.
     fn detour_to(&self, now: Instant, node: NodeId) -> Option<(NodeId, Route)> {
-        let neighbours = self
-            .hosts
-            .iter()
-            .filter(|host| host.id != node && host.is_direct());
-        let routes = neighbours.filter_map(|host| Some((host, *host.routes.get(&node)?)));
-        let routes = routes.filter(|(_, route)| (1..HOPS_MAX).contains(&route.hops));
-        // If a longer route could win, two members would choose each other and withdraw their routes in turn, without end.
-        let best = routes.min_by_key(|(host, route)| (route.hops, host.is_suspect(now)));
-        best.map(|(host, route)| (host.id, route))
-    }
-
-    /// Advertises this node's routes to its neighbours when due.
-    pub(super) fn advertise_routes(&mut self, now: Instant) {
-        if now < self.next_routes || self.hosts.len() < 2 || !self.config.detours {
-            return;
-        }
-        let part = u32::try_from(self.hosts.len() / 16).unwrap_or(u32::MAX);
-        self.last_routes = now;
-        self.next_routes = now + ROUTES_INTERVAL * part.saturating_add(1);
-        for host in &mut self.hosts {
-            if now - host.reach.1 >= REPORT_DELAY {
-                report(&mut self.outbox, host);
-            }
-        }
-        for index in 0..self.hosts.len() {
-            let to = self.hosts[index].id;
-            if !self.hosts[index].is_direct() {
-                // Its messages are only accepted after an answer.
-                if !self.hosts[index].numbers.is_known() {
-                    self.ask_through_relay(now, index);
-                }
+        let mut best = None;
+        for host in self.hosts.iter() {
+            let Some(route) = usable_route(host, node) else {
                 continue;
+            };
+            // If a longer route could win, two members would choose each other and withdraw their routes in turn, without end.
+            let cost = (route.hops, host.is_suspect(now));
+            if cost == (1, false) {
+                return Some((host.id, route));
             }
-            let others = self.hosts.iter().filter(|host| host.id != to);
-            let routes: Vec<_> = others
-                .map(|host| self.route_to(host, to).encode())
-                .collect();
-            self.send_routes(now, index, &routes);
+            if best.is_none_or(|(least, _)| cost < least) {
+                best = Some((cost, (host.id, route)));
+            }
         }
-    }
-
-    fn send_routes(&mut self, now: Instant, index: usize, routes: &[[u8; 5]]) {
-        for routes in routes.chunks(ROUTES_MAX) {
-            self.count(now);
-            let Some(up) = self.hosts[index].links.iter().find(|link| link.is_up) else {
-                return;
-            };
-            let routes = Routes {
-                link: up.number,
-                number: self.number,
-                routes,
-            };
-            let bytes = self.outbox.seal(Body::Routes(routes), |_| ());
-            self.outbox.transmit(up, PacketType::Data, bytes);
-        }
-    }
-
-    /// Returns this node's route to a host as advertised to `neighbour`: none that leads over the neighbour itself.
-    fn route_to(&self, host: &Host, neighbour: NodeId) -> Route {
-        let node = number(host.id);
-        let near = host
-            .links
-            .iter()
-            .filter(|link| link.is_up)
-            .map(|link| self.payload_of(link));
-        match (near.min(), host.detour) {
-            (Some(payload), _) => Route {
-                node,
-                hops: 1,
-                payload,
-            },
-            (None, Some((next, route))) if next != neighbour => Route {
-                hops: route.hops + 1,
-                ..route
-            },
-            _ => Route {
-                node,
-                hops: 0,
-                payload: 0,
-            },
-        }
+        best.map(|(_, detour)| detour)
     }
 
     /// A neighbour advertised its routes.
@@ -209,6 +150,7 @@ impl Knet {
             let node = NodeId(route.node.into());
             if let Some(to) = self.find(node)
                 && self.hosts[index].routes.insert(node, route) != Some(route)
+                && self.may_reroute(index, to)
             {
                 changed.push(to);
             }
@@ -275,6 +217,10 @@ impl Knet {
         let origin = self.find(origin).ok_or(DropReason::Node)?;
         if to == self.config.me {
             self.check_number(now, origin, data.number())?;
+            if self.config.crowd().is_some() {
+                // Its other messages keep the links from being checked.
+                self.check_links(now, origin);
+            }
             return self.data(origin, &data);
         }
         relaying.hops = relaying

@@ -25,6 +25,8 @@ pub(super) struct Joining {
     has_token: bool,
     /// True once silent peers have been pinged again.
     has_repeated: bool,
+    /// The index of the host that was last found to be awaited.
+    awaited: usize,
 }
 
 impl Joining {
@@ -33,6 +35,7 @@ impl Joining {
             started,
             has_token: false,
             has_repeated: false,
+            awaited: 0,
         }
     }
 
@@ -95,11 +98,18 @@ impl Knet {
 
     /// Ends the wait once a link could come up and no peer is awaited.
     pub(super) fn join_if_accepted(&mut self, now: Instant) {
-        let Some(joining) = self.joining else { return };
+        let Some(joining) = &mut self.joining else {
+            return;
+        };
+        let count = self.hosts.len();
+        let mut indices = (joining.awaited..count).chain(0..joining.awaited.min(count));
+        if let Some(index) = indices.find(|&index| joining.awaits(&self.hosts[index], now)) {
+            joining.awaited = index;
+            return;
+        }
         let mut links = self.hosts.iter().flat_map(|host| &host.links);
         if links
             .any(|link| link.is_ready() || link.pongs() > 0 && link.stats.received.data.packets > 0)
-            && !self.hosts.iter().any(|host| joining.awaits(host, now))
         {
             self.join(now);
         }

@@ -1,5 +1,6 @@
 //! The state machine.
 
+mod advertising;
 mod checks;
 mod detours;
 mod joining;
@@ -20,6 +21,7 @@ use self::joining::Joining;
 use crate::crypto::{Slots, Suite};
 use crate::fresh::halves;
 use crate::host::Host;
+use crate::hosts::Hosts;
 use crate::link::Link;
 use crate::outbox::Outbox;
 use crate::{Config, DropReason, Input, LinkStatus, Output, Rejected, Rekey, Stats, mtu};
@@ -35,8 +37,7 @@ const TARGET: core::ops::Range<usize> = 9..13;
 #[derive(Debug)]
 pub struct Knet {
     config: Config,
-    /// Ascending.
-    hosts: Vec<Host>,
+    hosts: Hosts,
     outbox: Outbox,
     /// The [number](crate::packet::Data::number) of the last message sent.
     number: u32,
@@ -49,6 +50,8 @@ pub struct Knet {
     /// When routes were advertised last, and when they are next.
     last_routes: Instant,
     next_routes: Instant,
+    /// When detours are next reported, and nodes without a link asked for their numbers.
+    next_review: Instant,
     /// Messages forwarded to nodes without detours: origin, its number and this node's, oldest first.
     renumbered: VecDeque<(u16, u32, u32)>,
     /// Present as long as this node waits for its peers to bring up their links.
@@ -62,12 +65,13 @@ impl Knet {
         let mut knet = Self {
             number: u32::from(slots.random().max(1)) << 16,
             outbox: Outbox::new(config.me, slots),
-            hosts: Vec::new(),
+            hosts: Hosts::default(),
             payload: 0,
             wake: now,
             sealed: Vec::new(),
             last_routes: Instant::ZERO,
             next_routes: now,
+            next_review: now,
             renumbered: VecDeque::new(),
             // With a single peer, there is no ring to stall.
             joining: (config.nodes.keys().filter(|id| **id != config.me).count() > 1)
@@ -186,7 +190,7 @@ impl Knet {
     }
 
     fn find(&self, node: NodeId) -> Option<usize> {
-        self.hosts.binary_search_by_key(&node, |host| host.id).ok()
+        self.hosts.find(node)
     }
 
     /// Returns the link to the node that has this address.
@@ -218,13 +222,15 @@ impl Knet {
         if config.me != self.config.me {
             return Err(Rejected::Identity(config.me));
         }
-        let mut former = core::mem::take(&mut self.hosts);
+        let mut former = core::mem::take(&mut self.hosts).into_vec();
+        let mut hosts = Vec::new();
         for &id in config.nodes.keys().filter(|id| **id != config.me) {
             let kept = former.iter().position(|host| host.id == id);
             let mut host = kept.map_or_else(|| Host::new(id), |index| former.swap_remove(index));
             host.reconfigure(now, &config);
-            self.hosts.push(host);
+            hosts.push(host);
         }
+        self.hosts = Hosts::new(hosts);
         self.config = config;
         self.reroute(now);
         Ok(())

@@ -83,6 +83,7 @@ impl Knet {
         match body {
             Body::Data(data) => {
                 received.data.add(len);
+                path.confirm();
                 let number = path.number;
                 self.check_number(now, index, data.number())?;
                 self.note_data(now, index, data.broadcast);
@@ -181,6 +182,7 @@ impl Knet {
             // Its port really was closed.
             self.end_checks(now, index, Instant::from_nanos(u64::MAX));
             self.advertise_soon(now);
+            self.greet(now, index);
             // It may wait seconds for libknet before it says so by a JOIN.
             if matches!(halves(number), (1.., 0)) {
                 let node = self.hosts[index].id;
@@ -284,7 +286,8 @@ impl Knet {
             return;
         };
         let before = link.path.size();
-        if link.path.reply(now, u16::from_le_bytes(probe.size)) {
+        let (size, check) = (u16::from_le_bytes(probe.size), link.mtu_check_interval());
+        if link.path.reply(now, size, check) {
             self.wake = now;
             self.resized(index, probe.link, before);
         }

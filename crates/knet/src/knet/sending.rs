@@ -31,7 +31,7 @@ impl Knet {
                 index..index + 1
             }
         };
-        if !self.hosts[hosts.clone()].iter().any(Host::is_reachable) {
+        if !hosts.clone().any(|index| self.hosts[index].is_reachable()) {
             self.outbox.stats.unsent += 1;
             return Ok(());
         }

@@ -18,7 +18,8 @@ impl Knet {
         link.bring_up(now);
         self.outbox.event(Event::LinkUp { node, link: number });
         self.resized(index, number, 0);
-        self.reroute(now);
+        self.reroute_around(now, index);
+        self.greet(now, index);
     }
 
     pub(super) fn take_down(&mut self, now: Instant, index: usize, number: u8, cause: Cause) {
@@ -33,7 +34,7 @@ impl Knet {
             link: number,
             cause,
         });
-        self.reroute(now);
+        self.reroute_around(now, index);
         self.resend(now, index, number);
     }
 
@@ -94,6 +95,13 @@ impl Knet {
 
     pub(super) fn too_long(&mut self, now: Instant, number: u8, to: IpAddr, mtu: u16) {
         for index in 0..self.hosts.len() {
+            if !self.hosts[index]
+                .links
+                .iter()
+                .any(|link| link.address.ip() == to)
+            {
+                continue;
+            }
             let link = self.hosts[index].link(number);
             if let Some(link) = link.filter(|link| link.address.ip() == to) {
                 let before = link.path.size();

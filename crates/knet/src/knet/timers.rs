@@ -5,11 +5,17 @@ use core::time::Duration;
 use ringwright_totem::Instant;
 
 use super::Knet;
-use crate::Cause;
+use crate::hosts::Outlook;
 use crate::link::{Link, Redundancy};
+use crate::{Cause, Config};
 
 /// A timer that is this late shows that the process was paused.
 const PAUSE: Duration = Duration::from_millis(10);
+
+/// Returns true if the path's MTU is discovered, and the node answers.
+fn is_measured(config: &Config, link: &Link) -> bool {
+    config.mtu.is_none() && link.pongs() > 0
+}
 
 impl Knet {
     pub(super) fn timeout(&mut self, now: Instant) {
@@ -23,6 +29,9 @@ impl Knet {
         }
         self.ping_mute_peers(now);
         for index in 0..self.hosts.len() {
+            if !self.hosts.may_be_due(index, now) {
+                continue;
+            }
             self.end_checks(now, index, now);
             for place in 0..self.hosts[index].links.len() {
                 let link = &self.hosts[index].links[place];
@@ -34,7 +43,9 @@ impl Knet {
                 self.probe_if_due(now, index, place);
             }
         }
-        self.replace_silent_relays(now);
+        if self.outlooks().any(|it| it.is_failing) {
+            self.replace_silent_relays(now);
+        }
         self.advertise_routes(now);
         self.wake = self.next_deadline(now);
     }
@@ -46,26 +57,35 @@ impl Knet {
         }
     }
 
-    fn next_deadline(&self, now: Instant) -> Instant {
-        let deadlines = self.hosts.iter().flat_map(|host| {
-            host.links.iter().flat_map(|link| {
+    fn outlooks(&mut self) -> impl Iterator<Item = Outlook> {
+        let config = &self.config;
+        self.hosts.outlooks(move |host| {
+            let deadlines = host.links.iter().flat_map(|link| {
                 let ping = Some(link.next_ping(host.redundancy(link.number)));
-                let probe = self.is_measured(link).then(|| link.path.deadline());
+                let probe = is_measured(config, link).then(|| link.path.deadline());
                 [ping, link.down_at(), link.refused_at(), probe]
-                    .into_iter()
+            });
+            Outlook {
+                due: deadlines
                     .flatten()
-            })
-        });
-        let routes = (self.hosts.len() > 1 && self.config.detours).then_some(self.next_routes);
-        let joining = self.joining.and_then(|joining| joining.deadline(now));
-        let next = deadlines.chain(routes).chain(joining).min();
-        // A deadline in the past would look like a pause of this process.
-        next.map_or(now + Duration::from_hours(1), |next| next.max(now))
+                    .min()
+                    .unwrap_or(Instant::from_nanos(u64::MAX)),
+                is_failing: host
+                    .links
+                    .iter()
+                    .any(|link| link.is_up && link.is_failing()),
+            }
+        })
     }
 
-    /// Returns true if the path's MTU is discovered, and the node answers.
-    fn is_measured(&self, link: &Link) -> bool {
-        self.config.mtu.is_none() && link.pongs() > 0
+    fn next_deadline(&mut self, now: Instant) -> Instant {
+        let links = self.outlooks().map(|it| it.due).min();
+        let routes = (self.hosts.len() > 1 && self.config.detours).then(|| self.routes_deadline());
+        let joining = self.joining.and_then(|joining| joining.deadline(now));
+        let next = [links, routes, joining].into_iter().flatten();
+        // A deadline in the past would look like a pause of this process.
+        next.fold(now + Duration::from_hours(1), Instant::min)
+            .max(now)
     }
 
     fn ping_if_due(&mut self, now: Instant, index: usize, place: usize) {
@@ -100,15 +120,15 @@ impl Knet {
     }
 
     fn probe_if_due(&mut self, now: Instant, index: usize, place: usize) {
-        if !self.is_measured(&self.hosts[index].links[place]) {
+        if !is_measured(&self.config, &self.hosts[index].links[place]) {
             return;
         }
         let seq = self.seq();
         let link = &mut self.hosts[index].links[place];
         let (number, before) = (link.number, link.path.size());
         let wait = link.patience() * 2;
-        let (answered, interval) = (link.answered(), self.config.mtu_interval);
-        if let Some(aim) = link.path.poll(now, answered, wait, interval) {
+        let intervals = (link.mtu_check_interval(), self.config.mtu_interval);
+        if let Some(aim) = link.path.poll(now, link.answered(), wait, intervals) {
             if link.path.is_repeating() {
                 self.outbox.ping(now, link, seq, true);
             }

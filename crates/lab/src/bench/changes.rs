@@ -108,6 +108,7 @@ impl Options {
                         token: self.token,
                         token_coefficient: self.token_coefficient,
                         is_patient: self.sweep.patient,
+                        is_knet: self.sweep.knet,
                         loss: disturbance.loss(),
                         latency: 50,
                     };

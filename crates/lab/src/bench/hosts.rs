@@ -143,6 +143,48 @@ impl Hosts {
         })
     }
 
+    /// Appends sections to each corosync.conf.
+    pub(super) fn extend_conf(&self, sections: &str) -> Result<(), Failure> {
+        for node in self.nodes() {
+            let path = self.node_dir(node).join("etc/corosync.conf");
+            fs::write(&path, fs::read_to_string(&path)? + sections)?;
+        }
+        Ok(())
+    }
+
+    /// Takes each host off the common bridge, and connects it with the tap of its number, such as `t1`, in the bridge's namespace.
+    pub(super) fn connect_to_taps(&self) -> Result<(), Failure> {
+        let hub = self.hub();
+        for node in self.nodes() {
+            let (bridge, tap) = (format!("b{node}"), format!("t{node}"));
+            ip(&["-n", &hub, "link", "add", &bridge, "up", "type", "bridge"])?;
+            ip(&["-n", &hub, "link", "set", &port(node), "master", &bridge])?;
+            ip(&["-n", &hub, "link", "set", &tap, "master", &bridge, "up"])?;
+        }
+        Ok(())
+    }
+
+    /// Returns the number of packets that all hosts have sent.
+    pub(super) fn packets(&self) -> Result<f64, Failure> {
+        let mut cat = Command::new("ip");
+        let table = cat
+            .args(["netns", "exec", &self.hub(), "cat", "/proc/net/dev"])
+            .output()?;
+        let table = String::from_utf8_lossy(&table.stdout);
+        let ports = table
+            .lines()
+            .filter(|line| line.trim_start().starts_with("port"));
+        let received = |line: &str| {
+            line.split_once(':')?
+                .1
+                .split_whitespace()
+                .nth(1)?
+                .parse::<f64>()
+                .ok()
+        };
+        Ok(ports.filter_map(received).sum())
+    }
+
     pub(super) fn nodes(&self) -> Vec<u32> {
         (1..=self.count).collect()
     }
@@ -152,7 +194,8 @@ impl Hosts {
         format!("{}-hub", self.name)
     }
 
-    fn host(&self, node: u32) -> String {
+    /// Returns the name of a host's namespace.
+    pub(super) fn host(&self, node: u32) -> String {
         format!("{}-{node}", self.name)
     }
 
@@ -275,7 +318,7 @@ fn port(node: u32) -> String {
 
 /// Returns a host's address.
 pub(super) fn address(node: u32) -> Ipv4Addr {
-    let node = u8::try_from(node).expect("at most 64 nodes");
+    let node = u8::try_from(node).expect("at most 250 nodes");
     Ipv4Addr::new(192, 168, 57, node)
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod hosts;
 pub(crate) mod lab;
 mod parallel;
 mod processor;
+pub(crate) mod reach;
 mod sample;
 mod sweep;
 mod table;

@@ -26,6 +26,9 @@ pub(crate) struct Sweep {
     /// Let ringwright wait as long as corosync (`failure_detection: patient`) instead of detecting failures fast
     #[arg(long)]
     pub(crate) patient: bool,
+    /// Use knet instead of udpu; its own pings and advertisements take processor time, but aren't counted as datagrams
+    #[arg(long)]
+    pub(crate) knet: bool,
     /// Datagram loss in each direction, % [default: 0; for `changes` 0,5,10,20]
     #[arg(long, value_name = "PERCENT", value_delimiter = ',', value_parser = permille)]
     pub(crate) loss: Vec<u32>,

@@ -108,7 +108,14 @@ impl<S: State> Replica<S> {
             state: is_paused.then(|| self.state.digest()).flatten(),
         };
         recent.sent = recent.index;
-        self.send_in_term(TermMessage::Digests(digests));
+        // While commands keep coming, a lost message has successors, and one on the ring would interrupt their sender.
+        let is_busy = self.fetching.commands_at.is_some_and(|at| now < at + DELAY);
+        if is_busy && self.may_bypass_ring(now) {
+            self.on_digests(self.config.me, &digests);
+            self.send_direct(TermMessage::Digests(digests));
+        } else {
+            self.send_in_term(TermMessage::Digests(digests));
+        }
     }
 
     pub(super) fn on_digests(&mut self, from: u32, digests: &Digests) {

@@ -4,6 +4,7 @@ mod applying;
 mod catching_up;
 mod digests;
 mod reads;
+mod reports;
 mod status;
 mod terms;
 mod voters;
@@ -297,6 +298,7 @@ impl<S: State> Replica<S> {
             self.fetch_timeout(),
             self.apply_timeout(),
             self.digests.due,
+            self.reminder_timeout(),
         ];
         times.into_iter().flatten().min()
     }
@@ -306,6 +308,7 @@ impl<S: State> Replica<S> {
         self.on_apply_timeout(now);
         self.on_term_timeout(now);
         self.send_digests(now);
+        self.remind_if_due(now);
         self.advance(now);
     }
 
@@ -351,6 +354,7 @@ impl<S: State> Replica<S> {
         let me = self.config.me;
         match message {
             TermMessage::Stored(index) => self.on_stored(from, index),
+            TermMessage::Reminder => self.on_reminder(now),
             TermMessage::Barrier { number, lease } => self.on_barrier(now, from, number, lease),
             TermMessage::BarrierAck { node, number } if node == me => {
                 self.on_barrier_ack(now, from, number);
@@ -394,31 +398,13 @@ impl<S: State> Replica<S> {
         }
     }
 
-    fn on_stored(&mut self, from: u32, index: u64) {
-        let Phase::Following(following) = &mut self.phase else {
-            return;
-        };
-        if from == self.config.me {
-            following.delivered = index;
-        } else if self
-            .lent
-            .get(&from)
-            .is_some_and(|it| it.last.index <= index)
-        {
-            self.lent.remove(&from);
-        }
-        following.on_stored(from, index, &self.voters);
-        if following.is_established() {
-            self.failed_attempts = 0;
-        }
-    }
-
     /// Takes all steps of the term that have become possible.
     fn advance(&mut self, now: Duration) {
         self.install();
         self.fill_log();
+        self.report_stored(now);
         self.commit(now);
-        self.report_stored();
+        self.watch_reports(now);
         self.fetch(now);
     }
 
@@ -482,6 +468,7 @@ impl<S: State> Replica<S> {
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
+        following.count(&self.voters, self.tail.end().index);
         let holders = self.leases.holders(now);
         let index = holders.fold(following.majority, |index, node| {
             index.min(following.stored_by(node))
@@ -496,19 +483,6 @@ impl<S: State> Replica<S> {
         }
         self.propose_voters();
         self.answer_reads(now);
-    }
-
-    /// Reports what is stored, one message at a time: the next one covers everything stored meanwhile.
-    fn report_stored(&mut self) {
-        let Phase::Following(following) = &mut self.phase else {
-            return;
-        };
-        let is_news = following.saved > following.reported && following.saved >= following.first;
-        if is_news && following.is_matched && following.delivered == following.reported {
-            following.reported = following.saved;
-            let index = following.saved;
-            self.send_in_term(TermMessage::Stored(index));
-        }
     }
 
     /// Returns the replies of this process's commands that have been applied.

@@ -70,7 +70,8 @@ impl<S: State> Replica<S> {
             return;
         };
         if from == self.config.me {
-            let known = following.majority;
+            // Reports overtake each other, so any earlier entry may have been answered elsewhere.
+            let known = self.tail.end().index;
             if let Some(barrier) = following.barrier.as_mut().filter(|it| it.number == number) {
                 barrier.read_index = Some(known);
             }

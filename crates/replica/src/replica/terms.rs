@@ -260,6 +260,7 @@ impl<S: State> Replica<S> {
         self.phase = Phase::Following(Box::new(following));
         self.note_progress(now);
         self.append(EntryKind::Voters(voters));
+        self.on_reminder(now);
         self.resend_commands();
     }
 

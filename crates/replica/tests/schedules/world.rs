@@ -96,6 +96,8 @@ pub(crate) struct Host {
     download: Vec<u8>,
     /// Messages that wait for the token.
     outbox: VecDeque<Vec<u8>>,
+    /// Direct messages on their way here, with their senders. They are lost, repeated and reordered, and outlast rings.
+    direct: Vec<(u32, Vec<u8>)>,
     ring: usize,
     delivered: usize,
     /// Pending commands and reads, each with the number of positions known when it began.
@@ -176,6 +178,7 @@ impl World {
             .with_log_bytes(128 * (5 + self.random(40)))
             .with_buffer_bytes(128 << self.random(8))
             .with_part_bytes(16 << self.random(8))
+            .with_direct(self.random(8) > 0)
             .with_lease(self.lease);
         let host = &mut self.hosts[at];
         let log = host.disk.log();
@@ -269,6 +272,13 @@ impl World {
         let list = host.replica.as_ref().and_then(Replica::state);
         match output {
             Output::Send(message) => host.outbox.push_back(message),
+            Output::SendDirect(message) => {
+                for to in 0..self.hosts.len() {
+                    let copies = [0, 1, 1, 1, 1, 1, 1, 2][self.random(8)];
+                    let copies = std::iter::repeat_n((id(at), message.clone()), copies);
+                    self.hosts[to].direct.extend(copies);
+                }
+            }
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
             Output::Compact(_) => host.jobs.push((output, list.cloned())),
             Output::ReadPart(ref part) => {
@@ -372,6 +382,7 @@ impl World {
     /// Handles one event at a host. Returns false if there is none, and none will come by itself.
     pub(crate) fn step(&mut self, at: usize) -> bool {
         let (kind, now) = (self.random(5), self.clock(at));
+        let chosen = self.random(1 + 2 * self.hosts[at].direct.len());
         let host = &mut self.hosts[at];
         let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) else {
             return false;
@@ -389,6 +400,9 @@ impl World {
                 replica.poll_timeout().is_none_or(|time| time > now),
                 "host {at} spins"
             );
+        } else if chosen < host.direct.len() {
+            let (from, message) = host.direct.swap_remove(chosen);
+            replica.on_direct(now, from, &message);
         } else if may_save && (kind == 0 || !has_event && kind < 3) {
             let count = 1 + usize::from(kind == 0) * (host.unsaved.len() - 1);
             for (id, record) in host.unsaved.drain(..count) {
@@ -412,6 +426,7 @@ impl World {
             return timeout.is_some()
                 || may_save
                 || !host.outbox.is_empty()
+                || !host.direct.is_empty()
                 || !host.jobs.is_empty();
         }
         self.handle_outputs(at);

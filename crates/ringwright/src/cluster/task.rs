@@ -180,7 +180,7 @@ impl Task {
     /// Returns why it has ended.
     async fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) -> String {
         let mut events = self.node.events();
-        let mut datagrams = self.node.listen(Topic::Leases, DATAGRAMS_MAX).await;
+        let mut datagrams = self.node.listen(Topic::Leases, &[], DATAGRAMS_MAX).await;
         let (mut changes, mut pulse) = (self.replica.watch(), self.replica.pulse());
         let (mut looking, mut applying): (Job<Look>, Job<()>) = (None, None);
         // Commands are only derived from a look that began after the last ones had ended.

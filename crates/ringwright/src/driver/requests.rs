@@ -86,8 +86,11 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 self.outgoing
                     .extend(datagrams.map(|(to, bytes)| (Target::Node(to), bytes)));
             }
-            Some(Control::Listen(topic, listener)) => {
-                self.listeners[topic as usize] = Some(listener);
+            Some(Control::Listen(listener)) => {
+                let new = (listener.topic, &listener.key);
+                self.listeners
+                    .retain(|it| !it.contents.is_closed() && (it.topic, &it.key) != new);
+                self.listeners.push(listener);
             }
             Some(Control::Change(change, reply)) => {
                 if self.node.is_none() {

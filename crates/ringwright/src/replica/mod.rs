@@ -2,6 +2,7 @@
 
 mod backup;
 mod codec;
+mod direct;
 mod error;
 mod log;
 mod metrics;

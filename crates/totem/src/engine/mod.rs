@@ -509,7 +509,11 @@ impl Engine {
         } = &configuration;
         // Not earlier: messages delivered in the transitional configuration still belong to the previous ring.
         self.queues.synchronising = true;
-        self.sync.start(*ring_id, members);
+        self.sync.start(*ring_id, members, self.ring.is_native());
+        if self.ring.is_native() {
+            // Only corosync continues a message of the last synchronisation. What is left of a forged one would block this one.
+            self.partial_sync = Reassembly::default();
+        }
         self.version.init();
         self.groups.sync_init(&self.transitional, members);
         if let Some(quorum) = &mut self.quorum {

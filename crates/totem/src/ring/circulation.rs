@@ -13,7 +13,7 @@ use super::flow::Flow;
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
-use crate::wire::{ENCAPSULATED, RTR_MAX, RetransmitRequest, Token};
+use crate::wire::{ENCAPSULATED, Floor, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId, RingId};
 
 /// State kept between two token visits.
@@ -30,6 +30,10 @@ pub(super) struct Circulation {
     last_seq: Seq,
     /// Consecutive visits without new messages.
     seq_unchanged: u32,
+    /// Consecutive visits at which, besides, all members had all messages and none had more; `None` unless the ring has a floor.
+    idle: Option<u32>,
+    /// The number of messages that this node may still send until its next visit.
+    spare: u32,
     /// Consecutive visits with an unchanged `aru`.
     aru_unchanged: u32,
     /// When `aru` last changed or was complete, and the last visit that was counted since.
@@ -37,6 +41,8 @@ pub(super) struct Circulation {
     aru_counted: Instant,
     /// True if the representative holds the token, or this node believes so.
     held: bool,
+    /// The longest recent rotation in which the token rested; it shrinks by a sixteenth with each further one.
+    slowest_rest: Duration,
     /// The messages that this node resent at the previous visit.
     resent: Vec<u32>,
 }
@@ -57,17 +63,32 @@ impl Circulation {
     }
 
     /// Sends the first token of the ring, as the representative.
-    pub(super) fn originate(&mut self, cx: &mut Context, retrans_flg: i32) {
+    pub(super) fn originate(&mut self, cx: &mut Context, retrans_flg: i32, floor: Option<Floor>) {
         let mut token = Token {
             aru: Seq::BEFORE_FIRST.0,
             aru_addr: cx.me,
             ring_id: cx.ring_id,
+            retrans_flg,
+            floor,
             ..Token::default()
         };
-        token.retrans_flg = retrans_flg;
         cx.start(Timer::TokenLoss, cx.loss());
         self.hop.since = cx.now;
         self.send(cx, &mut token);
+    }
+
+    /// Lets the token rest after two idle rotations. That is only safe if a node that has something to send needn't wait for it.
+    pub(super) fn rest_early(&mut self) {
+        self.idle = Some(0);
+    }
+
+    pub(super) fn successor(&self) -> NodeId {
+        self.hop.target
+    }
+
+    /// Returns true if the token is of this ring, and no duplicate.
+    pub(super) fn is_next(&self, cx: &Context, token: &Token) -> bool {
+        token.ring_id == cx.ring_id && Seq(token.token_seq).follows(self.token_seq)
     }
 
     /// Accepts the token if it is the next one. Returns the `aru` of its previous visit.
@@ -77,7 +98,7 @@ impl Circulation {
         token: &Token,
         window: &Window,
     ) -> Option<Seq> {
-        if token.ring_id != cx.ring_id || !Seq(token.token_seq).follows(self.token_seq) {
+        if !self.is_next(cx, token) {
             return None;
         }
         let seq = Seq(token.seq);
@@ -99,6 +120,9 @@ impl Circulation {
             let transit = silence.saturating_sub(self.resting(cx));
             cx.pace.note_transit(cx.now, transit);
         }
+        if self.held {
+            self.slowest_rest = silence.max(self.slowest_rest * 15 / 16);
+        }
         cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
         if Seq(token.seq) == self.last_seq {
@@ -115,7 +139,12 @@ impl Circulation {
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
         // A simulated corosync stands for one whose programs keep sending, and so keep the token moving while a message is missing.
         let is_driven = self.aru_unchanged > idle && cx.is_corosync();
-        self.held = self.seq_unchanged >= idle && !wanted && !is_driven;
+        let is_idle = self.seq_unchanged > 0 && token.aru == token.seq && token.backlog == 0;
+        let count = |visits: u32| if is_idle { visits.saturating_add(1) } else { 0 };
+        self.idle = self.idle.map(count);
+        // Whatever another member sees at its visit, the representative sees at one of its two around it.
+        let rests_early = self.idle > Some(u32::from(is_rep(cx)));
+        self.held = rests_early || self.seq_unchanged >= idle && !wanted && !is_driven;
 
         let warning = cx.timing.token * cx.timing.token_warning / 100;
         if cx.timing.token_warning > 0 && silence > warning {
@@ -131,7 +160,9 @@ impl Circulation {
 
     /// Returns true if the ring is quiet, no slow rotation lengthens timeouts any more, and it is known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
-        self.is_quiet(cx) && cx.pace.longest() <= self.resting(cx) * 5 / 4 && cx.has_tried_hosts()
+        (self.held || self.is_quiet(cx))
+            && cx.pace.longest() <= self.resting(cx) * 5 / 4
+            && cx.has_tried_hosts()
     }
 
     /// Returns how long the token rests during one rotation.
@@ -150,7 +181,13 @@ impl Circulation {
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
         let rest = self.resting(cx);
-        let loses = !is_rep(cx) && cx.pace.longest() > rest + again * 2;
+        // A large ring is slow whenever all send, which says nothing about losses.
+        let slowest = if cx.is_large() {
+            self.slowest_rest
+        } else {
+            cx.pace.longest()
+        };
+        let loses = !is_rep(cx) && slowest > rest + again * 2;
         let after = if loses { again } else { rest + again };
         after.min(cx.timing.token_retransmit)
     }
@@ -182,19 +219,12 @@ impl Circulation {
         } else if Seq(token.seq).follows(window.freed().plus(WINDOW_MAX - reserve)) {
             allowed = 0;
         }
-        let mut sent = 0;
-        while sent < allowed {
-            let seq = Seq(token.seq).next();
-            let Some(message) = cx.multicast_message(seq, encapsulated, source) else {
-                break;
-            };
-            token.seq = seq.0;
-            assert_ne!(
-                window.insert(seq, message),
-                Insert::OutOfWindow,
-                "{seq:?} sent beyond the window"
-            );
-            sent += 1;
+        self.spare = allowed;
+        let mut seq = Seq(token.seq);
+        let sent = self.send_messages(cx, &mut seq, window, source, (encapsulated, allowed));
+        token.seq = seq.0;
+        if self.idle.is_some() && waiting > 0 {
+            (self.idle, self.held) = (Some(0), false);
         }
         let missed = !token.rtr.is_empty() || answered > 0;
         request_missing(cx, token, window);
@@ -208,6 +238,41 @@ impl Circulation {
         } else {
             0
         }
+    }
+
+    /// Sends up to `max` new messages after `seq`, as far as flow control allows. Returns their number.
+    pub(super) fn send_messages(
+        &mut self,
+        cx: &mut Context,
+        seq: &mut Seq,
+        window: &mut Window,
+        source: &mut dyn Source,
+        (encapsulated, max): (u8, u32),
+    ) -> u32 {
+        let mut sent = 0;
+        while sent < max.min(self.spare)
+            && let Some(message) = cx.multicast_message(seq.next(), encapsulated, source)
+        {
+            *seq = seq.next();
+            assert_ne!(
+                window.insert(*seq, message),
+                Insert::OutOfWindow,
+                "{seq:?} sent beyond the window"
+            );
+            sent += 1;
+        }
+        self.spare -= sent;
+        sent
+    }
+
+    /// Returns true if flow control allows another message before the next visit.
+    pub(super) fn has_spare(&self) -> bool {
+        self.spare > 0
+    }
+
+    /// Returns true if another member had something to send at its last visit.
+    pub(super) fn do_others_wait(&self, token: &Token) -> bool {
+        self.flow.do_others_wait(token)
     }
 
     /// Updates the token's `aru` to reflect messages that we lack.
@@ -302,6 +367,18 @@ impl Circulation {
         start_heartbeat(cx);
     }
 
+    /// This node has something to send: asks for the token if it is held.
+    pub(super) fn wake(&mut self, cx: &mut Context) {
+        if self.take_held() {
+            cx.send_hold_cancel(super::Target::All, None);
+        }
+    }
+
+    /// Returns true if the token is held somewhere, or will be before it returns.
+    pub(super) fn is_held(&self) -> bool {
+        self.held
+    }
+
     /// Returns true if the token is held somewhere, and resets the flag.
     pub(super) fn take_held(&mut self) -> bool {
         core::mem::take(&mut self.held)
@@ -309,6 +386,7 @@ impl Circulation {
 
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context) {
         self.seq_unchanged = 0;
+        self.idle = self.idle.and(Some(0));
         if cx.timers.is_set(Timer::Hold) {
             cx.timers.cancel(Timer::Hold);
             self.release(cx);

@@ -129,7 +129,7 @@ impl Commit {
     /// agreement. A patient ring only heeds corosync, or it would report that member's loss before corosync does.
     fn is_accused(&self, cx: &Context, join: &Join) -> bool {
         let is_third = |node: &NodeId| *node != cx.me && self.members.contains(node);
-        let early = (cx.timing.join * 3).max(cx.pace.delay(cx.now) * 2);
+        let early = (cx.join_interval() * 3).max(cx.pace.delay(cx.now) * 2);
         let has_waited = !cx.mode.is_patient() || cx.stances.is_corosync(join.system_from);
         let is_heeded = cx.now >= self.began + early && has_waited;
         is_heeded && join.failed_list.iter().any(is_third)

@@ -22,8 +22,8 @@ use super::timing::Timing;
 use super::window::{Insert, Stored, Window};
 use super::{Output, RingConfig, Source, Stats, Target, Visits};
 use crate::wire::{
-    Arena, Commit, HEADER_LEN, HOLD_CANCEL_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast,
-    Token,
+    Arena, Commit, HEADER_LEN, HOLD_CANCEL_LEN_MAX, Header, HoldCancel, Join, MCAST_HEADER_LEN,
+    Mcast, Motion, Token,
 };
 use crate::{Instant, NodeId, RingId};
 
@@ -37,6 +37,8 @@ pub(super) struct Installed {
     pub(super) window: Window,
     /// The highest message delivered.
     pub(super) delivered: Seq,
+    /// True if all members have agreed to what only ringwright's nodes can do.
+    pub(super) is_native: bool,
 }
 
 #[derive(Debug)]
@@ -98,6 +100,8 @@ pub(super) struct Context {
     pub(super) visits: Option<Visits>,
     /// A time, and the last message of the installed ring delivered by then; see [`Visits::spread`].
     spreading: Option<(Instant, Seq)>,
+    /// When this node last sent a JOIN.
+    pub(super) last_join: Instant,
     /// Number of messages multicast since startup.
     sent: i32,
     /// Last expiry of the pause timer, and whether it was too late.
@@ -128,6 +132,7 @@ impl Context {
             members: Vec::new(),
             window: Window::default(),
             delivered: Seq(0),
+            is_native: false,
         };
         let mut cx = Self {
             me,
@@ -164,6 +169,7 @@ impl Context {
             installation_pending: false,
             visits: None,
             spreading: None,
+            last_join: now,
             sent: 0,
             running: now,
             paused: false,
@@ -366,20 +372,25 @@ impl Context {
         }
     }
 
-    pub(super) fn multicast_hold_cancel(&mut self) {
+    pub(super) fn send_hold_cancel(&mut self, to: Target, motion: Option<Motion>) {
         self.stats.token_hold_cancel_tx += 1;
         let frame = HoldCancel {
             header: Header::new(self.me),
             ring_id: self.ring_id,
+            motion,
         };
-        let mut w = self.arena.writer(HOLD_CANCEL_LEN);
+        let mut w = self.arena.writer(HOLD_CANCEL_LEN_MAX);
         frame.write(&mut w);
         let datagram = self.arena.finish(w);
-        self.multicast(datagram);
+        match to {
+            Target::All => self.multicast(datagram),
+            Target::Node(node) => self.unicast(node, datagram),
+        }
     }
 
     pub(super) fn send_join(&mut self, header_node: NodeId, proc: &[NodeId], failed: &[NodeId]) {
         self.stats.memb_join_tx += 1;
+        self.last_join = self.now;
         let join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
@@ -400,15 +411,6 @@ impl Context {
         }
         let (proc, failed) = (self.lists.proc().to_vec(), self.lists.failed().to_vec());
         self.send_join(self.me, &proc, &failed);
-    }
-
-    /// Sends the current JOIN now, or after the random delay that `send_join` asks for.
-    pub(super) fn send_join_spread(&mut self) {
-        let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) else {
-            return self.send_current_join();
-        };
-        let delay = Duration::from_nanos(self.next_random() % spread);
-        self.start(Timer::DelayedJoin, delay);
     }
 
     /// Multicasts the next packet, if there is one, as message `seq` of the current ring. Returns it in the form to be stored.
@@ -557,7 +559,7 @@ impl Context {
     }
 
     /// Returns the next random number, by xorshift64* from the initial seed.
-    fn next_random(&mut self) -> u64 {
+    pub(super) fn next_random(&mut self) -> u64 {
         let mut x = self.random | 1;
         x ^= x >> 12;
         x ^= x << 25;

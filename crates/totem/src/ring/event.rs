@@ -1,11 +1,25 @@
 //! Events reported by the ring protocol.
 
+use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
 use super::mode::Mode;
 use crate::wire::Malformed;
 use crate::{NodeId, RingId};
+
+/// A set of members that deliver together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Configuration {
+    /// The ring; for a transitional configuration, the one about to be installed.
+    pub ring_id: RingId,
+    /// The members, ascending.
+    pub members: Vec<NodeId>,
+    /// Members that were not in the previous ring or come from another one; empty in a transitional configuration.
+    pub joined: Vec<NodeId>,
+    /// Members of the previous ring that are not in the new one; empty in a regular configuration.
+    pub left: Vec<NodeId>,
+}
 
 /// A phase of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -40,6 +40,11 @@ impl Flow {
         allowed
     }
 
+    /// Returns true if the token reports a backlog of other nodes.
+    pub(super) fn do_others_wait(&self, token: &Token) -> bool {
+        token.backlog != self.backlog
+    }
+
     /// Corrects a token that claims a full window after many visits without messages. It would block all sending for the life of
     /// the ring.
     pub(super) fn settle(&self, timing: &Timing, token: &mut Token) {

@@ -54,8 +54,7 @@ impl Gather {
         ] {
             cx.timers.cancel(timer);
         }
-        cx.send_join_spread();
-        cx.start(Timer::Join, cx.timing.join);
+        cx.send_join_spaced();
         cx.start(Timer::Consensus, cx.timing.consensus);
         if let Some(reinstate_after) = cx.reinstate_after() {
             cx.start(Timer::Reinstate, reinstate_after);
@@ -92,6 +91,7 @@ impl Gather {
         if cx.lists.equal(&join.proc_list, &join.failed_list) {
             if !join.is_leave() && self.consensus.insert(join.system_from) {
                 self.slowest = cx.now.since(self.began);
+                cx.postpone_join();
             }
             self.await_suspects(cx);
             return self.commit_if_agreed(cx);
@@ -332,6 +332,7 @@ impl Gather {
             let suspected = cx.suspicions.due(node, silence, &cx.timing);
             // An earlier attempt to include it has failed.
             let failed = cx.outsiders.contains(node);
+            let suspected = suspected.or_else(|| cx.unwatched_lost(node).map(|at| at + silence));
             suspected.or_else(|| failed.then_some(self.began + silence))
         };
         // Usually one of the first nodes is not suspected, and the others need not be checked.
@@ -469,11 +470,6 @@ fn culprit(cx: &mut Context, node: NodeId, accuser: NodeId, count: usize) -> Opt
         grace += cx.usual_answer();
     }
     (cx.now >= since + grace).then_some(if count > 1 { accuser } else { node })
-}
-
-pub(super) fn repeat_join(cx: &mut Context) {
-    cx.send_join_spread();
-    cx.start(Timer::Join, cx.timing.join);
 }
 
 #[cfg(test)]

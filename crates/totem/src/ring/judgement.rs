@@ -9,9 +9,6 @@ use super::mode::{FailureDetection, Mode, Stance};
 use super::timers::Timer;
 use crate::NodeId;
 
-/// The wait for suspects grows by its configured length with each of this many candidates, whose JOINs all have to be read.
-const CANDIDATES_PER_WAIT: usize = 16;
-
 /// Deadlines double with each failed attempt to form a ring, at most this often. corosync's own are the limit anyway.
 const DOUBLINGS_MAX: u32 = 10;
 
@@ -103,23 +100,16 @@ impl Context {
 
     /// Returns the time within which a node that is up and connected answers a JOIN.
     pub(super) fn usual_answer(&self) -> Duration {
-        self.timing.join.max(self.pace.delay(self.now)) * 4
+        self.join_interval().max(self.pace.delay(self.now)) * 4
     }
 
     /// Returns the time for answers to JOINs, given the time on a small, fast and quiet ring.
     fn stretched(&self, wait: Duration) -> Duration {
-        let size = self.lists.proc().len().div_ceil(CANDIDATES_PER_WAIT);
-        let wait = wait * u32::try_from(size.max(1)).unwrap_or(1);
+        let wait = wait * self.size();
         self.doubled(wait.max(self.pace.delay(self.now) * 4))
     }
 
     fn doubled(&self, wait: Duration) -> Duration {
         wait.saturating_mul(1 << self.failed_attempts.min(DOUBLINGS_MAX))
-    }
-
-    /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
-    /// another reason.
-    pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
-        (waited / 16).clamp(self.timing.retransmit(), self.timing.token_retransmit)
     }
 }

@@ -38,6 +38,7 @@ mod recovery;
 #[doc(hidden)]
 pub mod seq;
 mod sequence;
+mod spacing;
 mod stats;
 mod storage;
 mod suspicion;
@@ -55,7 +56,7 @@ use commit::Commit;
 pub use config::RingConfig;
 use context::Context;
 pub use detection::LinkHint;
-pub use event::{Event, GatherReason, PhaseName};
+pub use event::{Configuration, Event, GatherReason, PhaseName};
 pub use evidence::{Conditions, Visits};
 use gather::Gather;
 pub(crate) use mode::Stance;
@@ -80,19 +81,6 @@ pub enum Target {
     All,
     /// One other node.
     Node(NodeId),
-}
-
-/// A set of members that deliver together.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Configuration {
-    /// The ring; for a transitional configuration, the one about to be installed.
-    pub ring_id: RingId,
-    /// The members, ascending.
-    pub members: Vec<NodeId>,
-    /// Members that were not in the previous ring or come from another one; empty in a transitional configuration.
-    pub joined: Vec<NodeId>,
-    /// Members of the previous ring that are not in the new one; empty in a regular configuration.
-    pub left: Vec<NodeId>,
 }
 
 /// An action requested by the ring, to be carried out in order.
@@ -194,7 +182,7 @@ impl Ring {
         self.cx.on_wakeup(now);
         self.cx.postpone_late_decisions();
         while let Some(timer) = self.cx.timers.expire(now) {
-            self.on_timer(timer);
+            self.on_timer(timer, source);
         }
         self.process_loopback(source);
     }
@@ -237,16 +225,16 @@ impl Ring {
         }
     }
 
-    /// Signals that `source` has something to send, and requests the token if it is idle.
+    /// Signals that `source` has something to send, and requests the floor, or the token if it is idle.
     pub fn wake(&mut self, now: Instant, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
-        let circulation = match &mut self.phase {
-            Phase::Operational(operational) => &mut operational.circulation,
-            Phase::Recovery(recovery) => &mut recovery.circulation,
-            Phase::Gather(_) | Phase::Commit(_) => return,
-        };
-        if circulation.take_held() {
-            self.cx.multicast_hold_cancel();
+        let pending = self.cx.loopback.len();
+        match &mut self.phase {
+            Phase::Operational(phase) => phase.wake(&mut self.cx),
+            Phase::Recovery(phase) => phase.circulation.wake(&mut self.cx),
+            Phase::Gather(_) | Phase::Commit(_) => {}
+        }
+        if self.cx.loopback.len() > pending {
             self.process_loopback(source);
         }
     }
@@ -344,6 +332,11 @@ impl Ring {
     #[must_use]
     pub fn timing(&self) -> &Timing {
         &self.cx.timing
+    }
+
+    /// Returns true if all members of the installed ring have agreed to what only ringwright's nodes can do.
+    pub(crate) fn is_native(&self) -> bool {
+        self.cx.installed.is_native
     }
 
     pub(crate) fn reserves(&self) -> bool {
@@ -472,7 +465,8 @@ impl Ring {
             return self.cx.drop_unlisted(from);
         }
         match &mut self.phase {
-            Phase::Operational(_) if mcast.ring_id == self.cx.ring_id => {
+            Phase::Operational(phase) if mcast.ring_id == self.cx.ring_id => {
+                phase.on_message(from);
                 self.cx.store_installed(mcast, datagram);
                 operational::deliver(&mut self.cx);
             }
@@ -559,7 +553,7 @@ impl Ring {
         }
         self.cx.pings.on_call(cancel.header.node);
         match &mut self.phase {
-            Phase::Operational(phase) => phase.circulation.on_hold_cancel(&mut self.cx),
+            Phase::Operational(phase) => phase.on_hold_cancel(&mut self.cx, cancel),
             Phase::Recovery(phase) => phase.circulation.on_hold_cancel(&mut self.cx),
             Phase::Gather(_) | Phase::Commit(_) => {}
         }
@@ -617,12 +611,12 @@ impl Ring {
         }
     }
 
-    fn on_timer(&mut self, timer: Timer) {
+    fn on_timer(&mut self, timer: Timer, source: &mut dyn Source) {
         match timer {
             Timer::Pause => self.cx.on_pause_timer(),
             Timer::Ping => self.on_ping_timer(),
             Timer::DelayedJoin => self.cx.send_current_join(),
-            Timer::Join => gather::repeat_join(&mut self.cx),
+            Timer::Join => self.cx.send_join_spaced(),
             Timer::Consensus => {
                 if let Phase::Gather(phase) = &mut self.phase {
                     let next = phase.on_consensus_timeout(&mut self.cx);
@@ -653,10 +647,12 @@ impl Ring {
                 Phase::Recovery(phase) => phase.circulation.release(&mut self.cx),
                 Phase::Gather(_) | Phase::Commit(_) => {}
             },
-            Timer::Merge if matches!(self.phase, Phase::Operational(_)) => {
-                operational::announce(&mut self.cx);
+            Timer::Merge | Timer::Floor | Timer::Linger => {
+                if let Phase::Operational(phase) = &mut self.phase {
+                    let next = phase.on_timer(&mut self.cx, timer, source);
+                    self.enter(next);
+                }
             }
-            Timer::Merge => {}
         }
     }
 

@@ -71,15 +71,15 @@ impl Outsiders {
         }
     }
 
-    /// Records that a ring of `members` was formed without `failed`, of `listed` nodes in all, where a `rotation` takes this long.
-    /// Returns the nodes that failed to join repeatedly, and have to wait.
+    /// Records that a ring of `members` was formed without `failed`, of `listed` nodes in all, where a `rotation` takes this long
+    /// and JOINs are `join` apart. Returns the nodes that failed to join repeatedly, and have to wait.
     pub(super) fn on_ring(
         &mut self,
         now: Instant,
         members: &[NodeId],
         failed: &[NodeId],
         listed: usize,
-        (timing, rotation): (&Timing, Duration),
+        (timing, rotation, join): (&Timing, Duration, Duration),
     ) -> Vec<NodeId> {
         let called = core::mem::take(&mut self.called);
         let refused = core::mem::take(&mut self.refused);
@@ -90,7 +90,7 @@ impl Outsiders {
             return Vec::new();
         };
         // A lone node repeats its JOIN, or its merge detection.
-        let pause_max = (timing.join * 4).max(timing.merge * 2);
+        let pause_max = (join * 4).max(timing.merge * 2);
         let calls = |node: &NodeId| {
             let last = called.get(node).filter(|_| refused.contains(node));
             last.is_some_and(|&last| last + pause_max >= now)
@@ -159,7 +159,7 @@ mod tests {
         for (millis, is_ignored) in [(1, false), (300, true)] {
             let (mut outsiders, times) = (
                 Outsiders::default(),
-                (&timing, Duration::from_millis(millis)),
+                (&timing, Duration::from_millis(millis), timing.join),
             );
             for _ in 0..2 {
                 outsiders.on_join(caller, now);

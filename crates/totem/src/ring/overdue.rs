@@ -6,10 +6,10 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Output;
 use super::context::Context;
 use super::timers::Timer;
-use crate::NodeId;
+use super::{Output, Target};
+use crate::{Instant, NodeId};
 
 /// The first time between two pings to a silent host. At 20 % loss in each direction, twenty unanswered pings to a host that is up
 /// happen once in 10⁸ times.
@@ -18,7 +18,8 @@ const INTERVAL: Duration = Duration::from_millis(5);
 /// If a round of pings is this late, the silence of hosts is measured anew. A node that gets no answer calls as often.
 const STALL: Duration = Duration::from_millis(50);
 
-/// Maximum number of members that ping each other.
+/// Up to this many members, a node that gathers pings all of them. Beyond, only those that it watches (Suresh and others, "Stable and
+/// Consistent Membership at Scale with Rapid").
 const MEMBERS_MAX: usize = 32;
 
 /// Number of following members that a node watches, besides the one before it. Few askers don't exceed a host's rate limit.
@@ -26,7 +27,7 @@ const SUCCESSORS: usize = 3;
 
 impl Context {
     fn pings_members(&self, count: usize) -> bool {
-        !self.timing.detection.unreachable.is_zero() && (3..=MEMBERS_MAX).contains(&count)
+        !self.timing.detection.unreachable.is_zero() && count >= 3
     }
 
     /// Returns true if it is known which hosts answer pings, or doesn't matter.
@@ -43,7 +44,22 @@ impl Context {
         if others.len() > SUCCESSORS {
             watched.drain(SUCCESSORS..others.len() - 1);
         }
-        self.pings.on_ring(&others, watched, joined);
+        let pinged = if members.len() > MEMBERS_MAX {
+            watched.clone()
+        } else {
+            others
+        };
+        self.pings.on_ring(&pinged, watched, joined);
+    }
+
+    /// Returns from when a member counts as silent in a ring where few nodes ping it: when the token would have been lost, or as long
+    /// after its last JOIN. Without this, a second failure that this node doesn't watch would take `consensus`.
+    pub(super) fn unwatched_lost(&self, node: NodeId) -> Option<Instant> {
+        let members = &self.installed.members;
+        let applies = members.len() > MEMBERS_MAX && members.binary_search(&node).is_ok();
+        let visit = self.visits.filter(|_| applies)?.accepted;
+        let last = self.arrivals.last(node).map_or(visit, |at| at.max(visit));
+        Some(last + self.timing.rest() + self.loss())
     }
 
     /// The token was here: only trials are needed until it is overdue again, `rest` and some time from now.
@@ -70,19 +86,23 @@ impl Context {
         let waited = self.now.since(began);
         let calls = |at: Duration| at.as_nanos() / STALL.as_nanos();
         let is_deaf = !self.pings.has_answer() && calls(waited) > calls(last.since(began));
-        if waited.is_zero() || is_deaf && !is_alarmed {
-            // If a process was killed, its host refuses this datagram. The others learn from it that this node is alive.
-            self.multicast_hold_cancel();
+        // If a process was killed, its host refuses this datagram. The others learn from it that this node is alive.
+        if waited.is_zero() && self.is_large() {
+            for node in self.pings.watched().to_vec() {
+                self.send_hold_cancel(Target::Node(node), None);
+            }
+        } else if waited.is_zero() || is_deaf && !is_alarmed {
+            self.send_hold_cancel(Target::All, None);
         }
         let interval = (waited / 32).clamp(INTERVAL, STALL);
-        for node in self
+        let pings = self
             .pings
-            .ask(self.now, others, is_alarmed, interval + STALL)
-        {
-            self.output(Output::Ping(node));
-        }
-        if waited < self.timing.token {
+            .ask(self.now, others, is_alarmed, interval + STALL);
+        if waited < self.timing.token && !self.pings.have_all_answered() {
             self.start(Timer::Ping, interval);
+        }
+        for node in pings {
+            self.output(Output::Ping(node));
         }
         // Answers wait in the socket while this process waits for the processor.
         let period = self.timing.detection.unreachable;

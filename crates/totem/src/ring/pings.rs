@@ -91,7 +91,7 @@ pub(super) struct Pings {
 }
 
 impl Pings {
-    /// Starts over with the other members of a new ring. Watched hosts that came along keep their trust.
+    /// Starts over with those members of a new ring that may be pinged. Watched hosts that came along keep their trust.
     pub(super) fn on_ring(&mut self, others: &[NodeId], watched: Vec<NodeId>, joined: &[NodeId]) {
         let stays = |node: &NodeId| watched.contains(node) && !joined.contains(node);
         self.hosts
@@ -120,6 +120,15 @@ impl Pings {
             }
         }
         pings
+    }
+
+    pub(super) fn watched(&self) -> &[NodeId] {
+        &self.watched
+    }
+
+    /// Returns true if no host is left to judge in this silence.
+    pub(super) fn have_all_answered(&self) -> bool {
+        self.hosts.values().all(|host| host.answered.is_some())
     }
 
     /// Returns true if any host answers pings.

@@ -16,7 +16,7 @@ use super::timers::Timer;
 use super::window::{Insert, Window};
 use super::{Phase, Source, Visits};
 use crate::NodeId;
-use crate::wire::{self, CommitEntry, ENCAPSULATED, Frame, Join, Mcast, Token, Writer};
+use crate::wire::{self, CommitEntry, ENCAPSULATED, Floor, Frame, Join, Mcast, Token, Writer};
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -108,13 +108,18 @@ impl Recovery {
         {
             self.originated = true;
             self.set_retrans_flg = self.retrans.backlog() > 0;
+            let mut members = self.members.iter();
+            let are_ours = members.len() > 1 && members.all(|it| !cx.stances.is_corosync(*it));
+            let floor = (are_ours && cx.timing.has_floor).then(Floor::default);
             self.circulation
-                .originate(cx, i32::from(self.set_retrans_flg));
+                .originate(cx, i32::from(self.set_retrans_flg), floor);
         }
     }
 
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
+        // The token passes all members before any installs the ring, so it only keeps the floor if all of them agree.
+        token.floor = token.floor.filter(|_| cx.timing.has_floor);
         self.circulation.exchange(
             cx,
             &mut token,
@@ -129,7 +134,7 @@ impl Recovery {
             return Some(operational::fail_to_receive(cx));
         }
         if self.is_done(cx, &mut token) {
-            let mut next = Operational::install(cx, self);
+            let mut next = Operational::install(cx, self, token.floor.is_some());
             next.circulation.forward(cx, token);
             operational::deliver(cx);
             return Some(Phase::Operational(next));

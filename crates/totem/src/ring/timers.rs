@@ -31,9 +31,13 @@ pub(super) enum Timer {
     Reinstate,
     /// The token is overdue: ping the other hosts.
     Ping,
+    /// This node has the floor, and something to send or to answer.
+    Floor,
+    /// The token has waited long enough for more messages of this node.
+    Linger,
 }
 
-const ALL: [Timer; 12] = [
+const ALL: [Timer; 14] = [
     Timer::TokenLoss,
     Timer::TokenRetransmit,
     Timer::Hold,
@@ -46,6 +50,8 @@ const ALL: [Timer; 12] = [
     Timer::Suspicion,
     Timer::Reinstate,
     Timer::Ping,
+    Timer::Floor,
+    Timer::Linger,
 ];
 
 #[derive(Clone, Debug, Default)]

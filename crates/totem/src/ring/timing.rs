@@ -37,7 +37,8 @@ pub struct TimingKeys {
     pub downcheck: Option<u32>,
     /// Rotations without progress of `aru` caused by a node, after which it declares itself failed. Default 2500.
     pub fail_recv_const: Option<u32>,
-    /// Idle rotations before the token is held. Default 30.
+    /// Idle rotations before the token is held. Default 30; a ring of ringwright nodes needs two. If a member sets it, only the node that
+    /// has the token may send, as with corosync.
     pub seqno_unchanged_const: Option<u32>,
     /// Maximum number of messages that the whole ring may send per rotation. Default 50.
     pub window_size: Option<u32>,
@@ -121,6 +122,8 @@ pub struct Timing {
     pub(super) downcheck: Duration,
     pub(super) fail_recv_const: u32,
     pub(super) seqno_unchanged_const: u32,
+    /// True if this node agrees to a ring with a [floor](crate::wire::Floor).
+    pub(super) has_floor: bool,
     pub(super) window_size: u32,
     pub(super) max_messages: u32,
     /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or `window_size` is configured.
@@ -155,6 +158,7 @@ impl Timing {
         let bounded = [keys.max_messages, keys.window_size]
             .iter()
             .any(|key| key.is_some_and(|messages| messages != 0));
+        let has_floor = keys.seqno_unchanged_const.unwrap_or(0) == 0;
         let patience = patience(keys);
         let keys = keys.with_defaults();
         let value = Option::<u32>::unwrap_or_default;
@@ -200,6 +204,7 @@ impl Timing {
             downcheck: ms(downcheck),
             fail_recv_const: value(keys.fail_recv_const),
             seqno_unchanged_const: value(keys.seqno_unchanged_const),
+            has_floor,
             window_size: value(keys.window_size),
             max_messages: value(keys.max_messages),
             burst_max: if bounded { 0 } else { BURST_MAX },
@@ -316,11 +321,12 @@ impl Timing {
         }
     }
 
-    /// Returns the timing of corosync itself: no early detection, no bursts, and no word about the mode.
+    /// Returns the timing of corosync itself: no early detection, no bursts, no floor, and no word about the mode.
     #[must_use]
     pub fn as_corosync(self) -> Self {
         Self {
             burst_max: 0,
+            has_floor: false,
             detection: Detection::OFF,
             failure_detection: FailureDetection::Auto,
             patience: Some(Cause::Corosync),

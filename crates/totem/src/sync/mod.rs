@@ -3,10 +3,13 @@
 //! Every member announces its services (service build). Their union is processed in ascending order. For each service, every
 //! member sends its messages and then a barrier, and waits for all other barriers. A service that a member lacks costs just the
 //! barrier.
+//!
+//! Each barrier costs a rotation and n² datagrams. So among ringwright's nodes a member sends the messages of all services without
+//! waiting, in one packet. The services are activated in the same order, each once all its barriers have arrived.
 
 mod config_version;
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use crate::{NodeId, RingId};
@@ -36,10 +39,8 @@ enum Stage {
     Idle,
     /// Waiting for the service lists of all members.
     Building,
-    /// Sending our messages for this service.
-    Processing(usize),
-    /// Waiting for all members' barriers for this service.
-    Barrier(usize),
+    /// The numbers of services whose messages this node has sent, and of those that are activated.
+    Exchanging { sent: usize, activated: usize },
 }
 
 /// The synchronisation state of one node.
@@ -53,8 +54,10 @@ pub struct Sync {
     members: Vec<NodeId>,
     /// The services of all members, ascending.
     services: Vec<u32>,
-    /// Members from which the message for this stage has arrived.
-    received: BTreeSet<NodeId>,
+    /// True if all members send ahead of the barriers.
+    is_pipelined: bool,
+    /// For each member whose service list has arrived, the number of its barriers.
+    barriers: BTreeMap<NodeId, usize>,
     actions: VecDeque<Action>,
 }
 
@@ -68,18 +71,20 @@ impl Sync {
             stage: Stage::Idle,
             ring_id: RingId::default(),
             members: Vec::new(),
-            received: BTreeSet::new(),
+            is_pipelined: false,
+            barriers: BTreeMap::new(),
             actions: VecDeque::new(),
         }
     }
 
-    /// Starts synchronisation for a new configuration, aborting an unfinished one.
-    pub fn start(&mut self, ring_id: RingId, members: &[NodeId]) {
+    /// Starts synchronisation for a new configuration, aborting an unfinished one. `is_pipelined` must be the same on all members.
+    pub fn start(&mut self, ring_id: RingId, members: &[NodeId], is_pipelined: bool) {
         self.actions.clear();
         self.ring_id = ring_id;
         self.members = members.to_vec();
         self.services = self.local.clone();
-        self.received.clear();
+        self.is_pipelined = is_pipelined;
+        self.barriers.clear();
         self.stage = Stage::Building;
         self.actions
             .push_back(Action::Build(ring_id, self.local.clone()));
@@ -101,7 +106,9 @@ impl Sync {
     #[must_use]
     pub fn pending(&self) -> Option<u32> {
         match self.stage {
-            Stage::Processing(index) => self.services.get(index).copied(),
+            Stage::Exchanging { sent, activated } if self.is_pipelined || sent == activated => {
+                self.services.get(sent).copied()
+            }
             _ => None,
         }
     }
@@ -118,27 +125,42 @@ impl Sync {
                 self.services.insert(place, service);
             }
         }
-        if self.all_received(from) {
-            self.begin(0);
+        self.barriers.insert(from, 0);
+        if self.barriers.len() == self.members.len() {
+            self.go_on(0, 0);
         }
     }
 
     /// Handles a member's barrier for the current service.
     pub fn on_barrier(&mut self, from: NodeId, ring_id: RingId) {
-        let (Stage::Barrier(index) | Stage::Processing(index)) = self.stage else {
+        let Stage::Exchanging { sent, activated } = self.stage else {
             return;
         };
-        if self.is_ours(from, ring_id) && self.all_received(from) {
+        let limit = if self.is_pipelined {
+            self.services.len()
+        } else {
+            activated + 1
+        };
+        if let Some(count) = self
+            .barriers
+            .get_mut(&from)
+            .filter(|_| ring_id == self.ring_id)
+        {
+            *count = limit.min(*count + 1);
+        }
+        if self.barriers.values().all(|count| *count > activated) {
             self.actions
-                .push_back(Action::Activate(self.services[index]));
-            self.begin(index + 1);
+                .push_back(Action::Activate(self.services[activated]));
+            self.go_on(sent.max(activated + 1), activated + 1);
         }
     }
 
     /// Signals that our messages for the current service have been sent.
     pub fn processed(&mut self) {
-        if let Stage::Processing(index) = self.stage {
-            self.stage = Stage::Barrier(index);
+        if self.pending().is_some()
+            && let Stage::Exchanging { sent, .. } = &mut self.stage
+        {
+            *sent += 1;
             self.actions.push_back(Action::Barrier(self.ring_id));
         }
     }
@@ -152,15 +174,9 @@ impl Sync {
         ring_id == self.ring_id && self.members.contains(&from)
     }
 
-    fn all_received(&mut self, from: NodeId) -> bool {
-        self.received.insert(from);
-        self.received.len() == self.members.len()
-    }
-
-    fn begin(&mut self, index: usize) {
-        self.received.clear();
-        if index < self.services.len() {
-            self.stage = Stage::Processing(index);
+    fn go_on(&mut self, sent: usize, activated: usize) {
+        if activated < self.services.len() {
+            self.stage = Stage::Exchanging { sent, activated };
         } else {
             self.stage = Stage::Idle;
             self.actions.push_back(Action::Complete);
@@ -184,7 +200,7 @@ mod tests {
     fn all_services_are_processed_with_a_barrier_each() {
         let (one, two) = (NodeId(1), NodeId(2));
         let mut sync = Sync::new(vec![2, 5]);
-        sync.start(RING, &[one, two]);
+        sync.start(RING, &[one, two], false);
         assert_eq!(actions(&mut sync), [Action::Build(RING, vec![2, 5])]);
         sync.on_build(one, RING, &[2, 5]);
         sync.on_build(two, RING, &[0]);
@@ -202,9 +218,31 @@ mod tests {
     }
 
     #[test]
+    fn a_member_that_sends_ahead_activates_no_service_early() {
+        let (one, two) = (NodeId(1), NodeId(2));
+        let mut sync = Sync::new(vec![2, 5]);
+        sync.start(RING, &[one, two], true);
+        sync.on_build(one, RING, &[2, 5]);
+        sync.on_build(two, RING, &[2]);
+        for service in [2, 5] {
+            assert_eq!(sync.pending(), Some(service));
+            sync.processed();
+            sync.on_barrier(one, RING);
+        }
+        assert_eq!(
+            actions(&mut sync)[1..],
+            [Action::Barrier(RING), Action::Barrier(RING)]
+        );
+        sync.on_barrier(two, RING);
+        assert_eq!(actions(&mut sync), [Action::Activate(2)]);
+        sync.on_barrier(two, RING);
+        assert_eq!(actions(&mut sync), [Action::Activate(5), Action::Complete]);
+    }
+
+    #[test]
     fn messages_from_other_rings_or_nodes_are_ignored() {
         let mut sync = Sync::new(vec![5]);
-        sync.start(RING, &[NodeId(1)]);
+        sync.start(RING, &[NodeId(1)], false);
         sync.on_build(NodeId(1), RingId::new(NodeId(1), 5), &[5]);
         sync.on_build(NodeId(3), RING, &[5]);
         actions(&mut sync);
@@ -216,7 +254,7 @@ mod tests {
     #[test]
     fn no_services_complete_at_once() {
         let mut sync = Sync::new(vec![]);
-        sync.start(RING, &[NodeId(1)]);
+        sync.start(RING, &[NodeId(1)], false);
         sync.on_build(NodeId(1), RING, &[]);
         assert_eq!(
             actions(&mut sync),

@@ -63,6 +63,7 @@ impl Kind {
 
 /// Header fields other than magic, version and type.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Header {
     /// MCAST: [`super::ENCAPSULATED`] or [`super::NORMAL`]. JOIN: what a ringwright node says about the
     /// mode of failure detection. Otherwise 0.

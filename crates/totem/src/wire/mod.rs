@@ -10,6 +10,7 @@
 
 mod arena;
 mod commit;
+mod floor;
 mod header;
 mod hold;
 mod join;
@@ -27,8 +28,9 @@ use bytes::Bytes;
 
 pub use arena::Arena;
 pub use commit::{Commit, CommitEntry};
+pub use floor::Floor;
 pub use header::{HEADER_LEN, Header, Kind, MAGIC, VERSION};
-pub use hold::{HOLD_CANCEL_LEN, HoldCancel};
+pub use hold::{HOLD_CANCEL_LEN_MAX, HoldCancel, Motion};
 pub use join::Join;
 pub use mcast::{ENCAPSULATED, MCAST_HEADER_LEN, Mcast, NORMAL};
 pub use merge::MergeDetect;
@@ -61,7 +63,7 @@ pub enum Frame {
 impl Frame {
     /// Decodes a datagram; the payload of an [`Mcast`] shares its memory.
     ///
-    /// Trailing bytes are ignored, as in corosync, except in an MCAST, whose payload extends to the end.
+    /// Trailing bytes are ignored, as in corosync, except for a [`Floor`] and the payload of an MCAST, which extends to the end.
     pub fn decode(datagram: &Bytes) -> Result<Self, Malformed> {
         let mut r = Reader::new(datagram);
         let (kind, header) = Header::decode(&mut r)?;

@@ -12,12 +12,14 @@
 //! | 49 | i32 | retrans_flg |
 //! | 53 | i32 | n |
 //! | 57 | 16·n | retransmission requests: ring_id, u32 seq |
+//! | | 12 | among ringwright's nodes: the [`Floor`] |
 
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use super::{HEADER_LEN, Header, Kind, Malformed, Reader, Writer};
+use super::floor::FLOOR_LEN;
+use super::{Floor, HEADER_LEN, Header, Kind, Malformed, Reader, Writer};
 use crate::{NodeId, RingId};
 
 /// Maximum number of retransmission requests in a token.
@@ -25,6 +27,7 @@ pub const RTR_MAX: usize = 30;
 
 /// The ORF token: the node that has it may send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Token {
     /// The common header; its node is the one that forwarded the token.
     pub header: Header,
@@ -46,10 +49,13 @@ pub struct Token {
     pub retrans_flg: i32,
     /// Requests for missing messages; at most [`RTR_MAX`].
     pub rtr: Vec<RetransmitRequest>,
+    /// Who may send; `None` unless all members know of the floor.
+    pub floor: Option<Floor>,
 }
 
 /// A request for a missing message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct RetransmitRequest {
     /// The ring to which `seq` belongs.
     pub ring_id: RingId,
@@ -80,6 +86,7 @@ impl Token {
                     })
                     .collect::<Result<_, Malformed>>()?
             },
+            floor: Floor::decode(r)?,
         })
     }
 
@@ -98,7 +105,8 @@ impl Token {
     #[must_use]
     pub fn encoded_len(&self) -> usize {
         let requests = self.rtr.len().saturating_mul(16);
-        HEADER_LEN.saturating_add(44).saturating_add(requests)
+        let rest = requests.saturating_add(self.floor.map_or(0, |_| FLOOR_LEN));
+        HEADER_LEN.saturating_add(44).saturating_add(rest)
     }
 
     /// Writes the encoded token to `w`.
@@ -123,6 +131,9 @@ impl Token {
             .count(self.rtr.len());
         for request in &self.rtr {
             w.ring(request.ring_id).u32(request.seq);
+        }
+        if let Some(floor) = self.floor {
+            floor.write(w);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Converts ring frames to named values.
 
-use ringwright_totem::wire::{Commit, Frame, HoldCancel, Join, Mcast, MergeDetect, Token};
+use ringwright_totem::wire::{Commit, Frame, HoldCancel, Join, Mcast, MergeDetect, Motion, Token};
 use ringwright_totem::{NodeId, RingId};
 
 use super::fields::{Fields, Value, hex};
@@ -44,14 +44,27 @@ pub(super) fn fields(frame: &Frame) -> Fields {
             .detail("target", header.target),
         Frame::Join(f) => join(f),
         Frame::Commit(f) => commit(f),
-        Frame::HoldCancel(HoldCancel { header, ring_id }) => Fields::new("")
-            .with("from", header.node)
-            .with("ring", *ring_id)
-            .detail("target", header.target),
+        Frame::HoldCancel(f) => hold_cancel(f),
     }
 }
 
+fn hold_cancel(f: &HoldCancel) -> Fields {
+    let fields = Fields::new("")
+        .with("from", f.header.node)
+        .with("ring", f.ring_id);
+    let fields = match f.motion {
+        None => fields,
+        Some(Motion::Ask) => fields.with("asks_floor", f.header.node),
+        Some(Motion::Hand(floor, seq)) => fields
+            .with("floor", floor.holder)
+            .with("seq", hex(seq))
+            .detail("floor_serial", floor.serial),
+    };
+    fields.detail("target", f.header.target)
+}
+
 fn token(f: &Token) -> Fields {
+    let holder = f.floor.unwrap_or_default().holder;
     let requests = f
         .rtr
         .iter()
@@ -66,6 +79,7 @@ fn token(f: &Token) -> Fields {
         .with_if(f.backlog != 0, "backlog", f.backlog)
         .with_if(f.fcc != 0, "fcc", f.fcc)
         .with_if(f.retrans_flg != 0, "retrans_flg", f.retrans_flg)
+        .with_if(holder.0 != 0, "floor", holder)
         .with_if(!f.rtr.is_empty(), "rtr", requests.collect::<Vec<_>>())
         .detail("target", f.header.target)
 }

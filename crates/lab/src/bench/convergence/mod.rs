@@ -110,6 +110,7 @@ fn trials(options: &Options) -> Vec<Trial> {
                 token: line.parameters.token,
                 token_coefficient: line.parameters.token_coefficient,
                 is_patient: line.parameters.is_patient,
+                is_knet: options.sweep.knet,
                 loss: line.parameters.loss,
                 latency: line.parameters.latency,
             };

@@ -82,8 +82,9 @@ fn subtitle(options: &Options) -> String {
         .map(|&loss| f64::from(loss) / 10.0);
     let loss = loss.map(|loss| loss.to_string()).collect::<Vec<_>>();
     format!(
-        "median, min and max of {} in virtual time; token {} + {} per node beyond two, latency {}, loss {} %; ringwright is {}",
+        "median, min and max of {} in virtual time over {}; token {} + {} per node beyond two, latency {}, loss {} %; ringwright is {}",
         counted(options.sweep.seeds, "run"),
+        if options.sweep.knet { "knet" } else { "udpu" },
         list(&options.token, "ms"),
         list(&options.token_coefficient, "ms"),
         list(&options.latency, "µs"),

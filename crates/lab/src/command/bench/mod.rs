@@ -8,6 +8,9 @@ mod throughput;
 use clap::{Args, Subcommand};
 
 use super::Outcome;
+use crate::bench::reach::distance::Distance;
+use crate::bench::reach::scale::Scale;
+use crate::bench::reach::store::Store;
 
 /// Measure how fast rings form, change and carry messages, compared with corosync
 #[derive(Debug, Args)]
@@ -19,7 +22,9 @@ Examples:
   ringwright bench convergence --nodes 3,8,16,32,64 --faults kill,cut --svg convergence.svg
   ringwright bench changes --nodes 3 --loss 10 --seeds 100
   ringwright bench lab --nodes 3,8
-  ringwright bench throughput"
+  ringwright bench throughput
+  ringwright bench scale --nodes 8,16,32,48
+  ringwright bench distance --round-trips 0,10,40"
 )]
 pub(crate) struct Bench {
     #[command(subcommand)]
@@ -32,7 +37,10 @@ enum Benchmark {
     Changes(changes::Changes),
     Lab(lab::Lab),
     Throughput(throughput::Throughput),
+    Scale(Scale),
+    Distance(Distance),
     Load(throughput::Load),
+    Store(Store),
 }
 
 impl Bench {
@@ -42,7 +50,10 @@ impl Bench {
             Benchmark::Changes(command) => command.run(),
             Benchmark::Lab(command) => command.run(),
             Benchmark::Throughput(command) => command.run(),
+            Benchmark::Scale(command) => command.run(),
+            Benchmark::Distance(command) => command.run(),
             Benchmark::Load(command) => command.run(),
+            Benchmark::Store(command) => command.run(),
         }
     }
 }

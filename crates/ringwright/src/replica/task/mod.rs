@@ -17,6 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep};
 use tracing::{error, info, warn};
 
+use super::direct::Direct;
 use super::error::Waiting;
 use super::open::{Claim, Opened, STRANGER};
 use super::parts::{Incoming, Outgoing};
@@ -57,6 +58,7 @@ struct Task<S: Machine> {
     replica: Replica<Typed<S>>,
     outgoing: Outgoing,
     incoming: Incoming,
+    direct: Direct,
     members: BTreeSet<u32>,
     clock: Clock,
     jobs: Jobs<S>,
@@ -85,6 +87,7 @@ pub(super) async fn start<S: Machine>(
     // Subscribe before joining, to miss no event.
     let feed = node.feed();
     let session = node.join_as(PID, group.clone()).await?;
+    let direct = Direct::open(&node, name).await;
     let cluster = Cluster::new(&node.ties, voters.is_none(), channels.pulse);
     let voters = match voters.or_else(|| cluster.first_voters()) {
         Some(voters) => voters,
@@ -96,6 +99,7 @@ pub(super) async fn start<S: Machine>(
         .map(|it| it.path().with_extension(STRANGER));
     let config = Config::new(node.me().0, voters, host::unique())
         .with_version(S::FORMAT)
+        .with_direct(true)
         .with_own_store(S::HAS_OWN_STORE)
         .with_volatile_log(opened.file.is_none())
         .with_commands(opened.commands);
@@ -105,6 +109,7 @@ pub(super) async fn start<S: Machine>(
     let mut task = Task {
         outgoing: Outgoing::new(session.sender().clone()),
         incoming: Incoming::default(),
+        direct,
         node,
         name: format!("replica {name}"),
         group,
@@ -199,6 +204,7 @@ impl<S: Machine> Task<S> {
                     None => return Break("its handles were dropped".into()),
                 },
                 event = self.feed.recv() => self.on_feed(event).await?,
+                Some((from, report)) = self.direct.recv() => self.replica.on_direct(self.now(), from, &report),
             }
             // Events and requests received meanwhile share the disk's next write.
             for _ in 0..BATCH_MAX {
@@ -208,6 +214,9 @@ impl<S: Machine> Task<S> {
                 self.on_feed(event).await?;
             }
             let now = self.now();
+            for (from, report) in std::iter::from_fn(|| self.direct.try_recv()).take(BATCH_MAX) {
+                self.replica.on_direct(now, from, &report);
+            }
             for request in std::iter::from_fn(|| requests.try_recv().ok()).take(BATCH_MAX) {
                 self.on_request(now, request);
             }
@@ -359,6 +368,7 @@ impl<S: Machine> Task<S> {
         let name = &self.name;
         match output {
             Output::Send(message) => self.outgoing.send(message),
+            Output::SendDirect(message) => self.direct.send(&self.node, &self.members, &message),
             Output::Save { id, record } => self.save(id, record),
             Output::Compact(compaction) => self.compact(*compaction),
             Output::Load { file, commands } => self.load(file, commands),

@@ -1,5 +1,7 @@
 //! Operational phase: messages are ordered and delivered.
 
+mod floor;
+
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
@@ -12,10 +14,14 @@ use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
 use super::seq::Seq;
+use super::timers::Timer;
 use super::window::{Stored, Window};
 use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
-use crate::wire::{Frame, Header, Join, MCAST_HEADER_LEN, MergeDetect, NORMAL, Token};
+use crate::wire::{
+    Frame, Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, Motion, NORMAL, Token, Writer,
+};
+use floor::Floor;
 
 /// All members have installed a ring once its token has returned this often to one that has.
 const VISITS_TO_INSTALL: u32 = 2;
@@ -24,6 +30,8 @@ const VISITS_TO_INSTALL: u32 = 2;
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Operational {
     pub(super) circulation: Circulation,
+    /// `None` unless all members have agreed to it.
+    floor: Option<Floor>,
     /// Token visits until all members have installed this ring, and the outsiders that have called meanwhile.
     visits_left: u32,
     callers: BTreeSet<NodeId>,
@@ -31,7 +39,7 @@ pub(super) struct Operational {
 
 impl Operational {
     /// Installs the ring: old messages, transitional configuration, the rest of the old messages, regular configuration.
-    pub(super) fn install(cx: &mut Context, recovery: &mut Recovery) -> Self {
+    pub(super) fn install(cx: &mut Context, recovery: &mut Recovery, has_floor: bool) -> Self {
         cx.stats.operational_entered += 1;
         cx.stats.continuous_gather = 0;
         unwrap_recovered(cx, &recovery.window);
@@ -66,7 +74,11 @@ impl Operational {
         let failed = cx.lists.failed();
         let (listed, times) = (
             cx.nodes.len(),
-            (&cx.configured, cx.pace.usual_delay(cx.now)),
+            (
+                &cx.configured,
+                cx.pace.usual_delay(cx.now),
+                cx.join_interval(),
+            ),
         );
         let rejected = cx
             .outsiders
@@ -85,18 +97,116 @@ impl Operational {
             members,
             window,
             delivered: Seq(0),
+            is_native: has_floor,
         };
         cx.review_mode();
         cx.ping_new_ring(&joined);
         let waits = cx.installed.members.len() > 1 && !cx.is_corosync();
+        let mut circulation = core::mem::take(&mut recovery.circulation);
+        if has_floor {
+            circulation.rest_early();
+        }
         Self {
-            circulation: core::mem::take(&mut recovery.circulation),
+            circulation,
+            floor: has_floor.then(Floor::default),
             visits_left: if waits { VISITS_TO_INSTALL } else { 0 },
             callers: BTreeSet::new(),
         }
     }
 
     pub(super) fn on_token(
+        &mut self,
+        cx: &mut Context,
+        token: Token,
+        source: &mut dyn Source,
+    ) -> Option<Phase> {
+        if !self.circulation.is_next(cx, &token) {
+            return None;
+        }
+        let is_member = |node| cx.installed.members.binary_search(&node).is_ok();
+        let token = match (&mut self.floor, token.floor) {
+            (None, None) => token,
+            (Some(floor), Some(said)) if said.holder == NodeId(0) || is_member(said.holder) => {
+                let may_send = self.circulation.has_spare() && source.backlog() == 0;
+                floor.on_arrival(cx, token, may_send)?
+            }
+            _ => {
+                cx.drop_implausible("floor of a token");
+                return None;
+            }
+        };
+        self.take_token(cx, token, source)
+    }
+
+    /// This node has something to send.
+    pub(super) fn wake(&mut self, cx: &mut Context) {
+        match &mut self.floor {
+            Some(floor) => floor.wake(cx, &mut self.circulation),
+            None => self.circulation.wake(cx),
+        }
+    }
+
+    pub(super) fn on_hold_cancel(&mut self, cx: &mut Context, cancel: HoldCancel) {
+        if !matches!(cancel.motion, Some(Motion::Hand(..))) {
+            self.circulation.on_hold_cancel(cx);
+        }
+        if let Some((floor, motion)) = self.floor.as_mut().zip(cancel.motion) {
+            floor.on_motion(cx, cancel.header.node, motion);
+        }
+    }
+
+    pub(super) fn on_message(&mut self, from: NodeId) {
+        if let Some(floor) = &mut self.floor {
+            floor.on_message(from);
+        }
+    }
+
+    pub(super) fn on_timer(
+        &mut self,
+        cx: &mut Context,
+        timer: Timer,
+        source: &mut dyn Source,
+    ) -> Option<Phase> {
+        match timer {
+            Timer::Floor => return self.speak(cx, source),
+            Timer::Linger => return self.end_lingering(cx, source),
+            Timer::Merge => self.announce(cx),
+            _ => {}
+        }
+        None
+    }
+
+    /// Sends between two visits, if this node has the floor.
+    fn speak(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
+        self.floor
+            .as_mut()?
+            .speak(cx, &mut self.circulation, source);
+        deliver(cx);
+        source.room_for_next()?;
+        self.end_lingering(cx, source)
+    }
+
+    /// Accepts the token if it waits here.
+    fn end_lingering(&mut self, cx: &mut Context, source: &mut dyn Source) -> Option<Phase> {
+        let token = self.floor.as_mut()?.take_lingering(cx)?;
+        self.take_token(cx, token, source)
+    }
+
+    /// Announces this ring to other rings, if this node is the representative. Among our own nodes, it doesn't if there can be none.
+    fn announce(&self, cx: &mut Context) {
+        let is_complete = self.floor.is_some() && cx.installed.members == cx.nodes;
+        if cx.ring_id.rep == cx.me && !is_complete {
+            cx.stats.memb_merge_detect_tx += 1;
+            let frame = MergeDetect {
+                header: Header::new(cx.me),
+                system_from: cx.me,
+                ring_id: cx.ring_id,
+            };
+            cx.multicast(frame.encode());
+        }
+    }
+
+    fn take_token(
         &mut self,
         cx: &mut Context,
         mut token: Token,
@@ -163,14 +273,43 @@ impl Operational {
         window: &mut Window,
         source: &mut dyn Source,
     ) -> Option<Result<u32, FailedToReceive>> {
+        if let Some(floor) = &self.floor {
+            floor.update(token, window);
+        }
         let aru_before = self.circulation.accept(cx, token, window)?;
         // Two consecutive tokens showed that all members have these messages, so they can no longer be requested.
         let safe = Seq(token.aru).earlier(aru_before);
         window.free(safe.earlier(cx.installed.delivered));
         cx.note_spread(safe);
-        let behind = self.circulation.exchange(cx, token, window, source, NORMAL);
+        let behind = self.exchange(cx, token, window, source);
         let lowered = self.circulation.lower_aru(cx, token, window, aru_before);
         Some(lowered.map(|()| behind))
+    }
+
+    fn exchange(
+        &mut self,
+        cx: &mut Context,
+        token: &mut Token,
+        window: &mut Window,
+        source: &mut dyn Source,
+    ) -> u32 {
+        let circulation = &mut self.circulation;
+        let Some(floor) = &mut self.floor else {
+            return circulation.exchange(cx, token, window, source, NORMAL);
+        };
+        floor.learn(token);
+        let before = token.seq;
+        let behind = if floor.is_open(cx) {
+            circulation.exchange(cx, token, window, source, NORMAL)
+        } else {
+            circulation.exchange(cx, token, window, &mut Muted(source), NORMAL)
+        };
+        // The floor must not rest with the token, where nobody could ask for it.
+        let rests = cx.ring_id.rep == cx.me && circulation.is_held();
+        let wants = self.visits_left == 0 && (token.seq != before || rests);
+        let has_more = source.room_for_next().is_some();
+        floor.end_visit(cx, token, circulation, wants, has_more);
+        behind
     }
 }
 
@@ -237,15 +376,17 @@ pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
     Phase::Gather(Gather::enter(cx, GatherReason::FailedToReceive))
 }
 
-/// Announces this ring to other rings, if this node is the representative.
-pub(super) fn announce(cx: &mut Context) {
-    if cx.ring_id.rep == cx.me {
-        cx.stats.memb_merge_detect_tx += 1;
-        let frame = MergeDetect {
-            header: Header::new(cx.me),
-            system_from: cx.me,
-            ring_id: cx.ring_id,
-        };
-        cx.multicast(frame.encode());
+/// The queue of a node that has the token without the floor: the token only learns how long it is.
+struct Muted<'a>(&'a dyn Source);
+
+impl Source for Muted<'_> {
+    fn backlog(&self) -> u32 {
+        self.0.backlog()
     }
+
+    fn room_for_next(&self) -> Option<usize> {
+        None
+    }
+
+    fn write_next(&mut self, _: &mut Writer) {}
 }

@@ -1,0 +1,135 @@
+//! Each ringwright member tells its neighbours which nodes it reaches, and over how many hops. libknet ignores such packets.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use ringwright_totem::{Instant, NodeId};
+
+use super::Knet;
+use super::detours::report;
+use crate::PacketType;
+use crate::crowd::Crowd;
+use crate::host::Host;
+use crate::outbox::number;
+use crate::packet::{Body, Route, Routes};
+
+/// Time between two advertisements in a small cluster.
+const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
+/// There, changes are advertised at once, but only after this time for each peer since the last advertisement. Otherwise each link that
+/// comes up in a starting cluster would cost a packet to every node.
+const ROUTES_PAUSE: Duration = Duration::from_millis(2);
+/// Maximum number of routes in a packet, which then fits every path.
+const ROUTES_MAX: usize = 64;
+/// A detour is reported after this time: at first, a dead node seems reachable over members that haven't noticed its death yet.
+const REPORT_DELAY: Duration = Duration::from_secs(3);
+
+impl Knet {
+    pub(super) fn advertise_soon(&mut self, now: Instant) {
+        let soon = if let Some(crowd) = self.config.crowd() {
+            now + crowd.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
+        } else {
+            let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
+            now.max(self.last_routes + ROUTES_PAUSE * peers)
+        };
+        self.next_routes = self.next_routes.min(soon);
+        self.wake = self.wake.min(soon);
+    }
+
+    /// Tells a new neighbour in a large cluster its routes ahead of the others. A node that starts waits for that.
+    pub(super) fn greet(&mut self, now: Instant, index: usize) {
+        if self.config.crowd().is_some() && self.config.detours {
+            self.advertise_to(now, index);
+        }
+    }
+
+    pub(super) fn routes_deadline(&self) -> Instant {
+        self.next_routes.min(self.next_review)
+    }
+
+    /// Reviews the detours, and advertises this node's routes to its neighbours, when due.
+    pub(super) fn advertise_routes(&mut self, now: Instant) {
+        if now < self.routes_deadline() || self.hosts.len() < 2 || !self.config.detours {
+            return;
+        }
+        let crowd = self.config.crowd();
+        let is_due = now >= self.next_routes;
+        self.next_review = now + ROUTES_INTERVAL;
+        if is_due {
+            self.last_routes = now;
+            self.next_routes = now + crowd.map_or(ROUTES_INTERVAL, Crowd::routes_interval);
+        }
+        let withdrawal = crowd.map(|crowd| crowd.routes_delay(self.hosts.len()));
+        for index in 0..self.hosts.len() {
+            let (reach, since) = self.hosts[index].reach;
+            let is_settled = now - since >= REPORT_DELAY + withdrawal.unwrap_or_default();
+            if is_settled && reach != self.hosts[index].reported {
+                report(&mut self.outbox, &mut self.hosts[index]);
+            }
+            let host = &self.hosts[index];
+            if !host.is_direct() && !host.numbers.is_known() {
+                // Its messages are only accepted after an answer.
+                self.ask_through_relay(now, index);
+            } else if is_due {
+                self.advertise_to(now, index);
+            }
+        }
+    }
+
+    fn advertise_to(&mut self, now: Instant, index: usize) {
+        if !self.hosts[index].is_direct() {
+            return;
+        }
+        let to = self.hosts[index].id;
+        let others = self.hosts.iter().filter(|host| host.id != to);
+        let routes: Vec<_> = others
+            .map(|host| self.route_to(host, to).encode())
+            .collect();
+        self.send_routes(now, index, &routes);
+    }
+
+    fn send_routes(&mut self, now: Instant, index: usize, routes: &[[u8; 5]]) {
+        for routes in routes.chunks(ROUTES_MAX) {
+            self.count(now);
+            let Some(up) = self.hosts[index].links.iter().find(|link| link.is_up) else {
+                return;
+            };
+            let routes = Routes {
+                link: up.number,
+                number: self.number,
+                routes,
+            };
+            let bytes = self.outbox.seal(Body::Routes(routes), |_| ());
+            self.outbox.transmit(up, PacketType::Data, bytes);
+        }
+    }
+
+    /// Returns this node's route to a host as advertised to `neighbour`: none that leads over the neighbour itself.
+    ///
+    /// A large cluster only has routes over one relay: routes to a lost node would grow hop by hop, each time with a packet on every link.
+    fn route_to(&self, host: &Host, neighbour: NodeId) -> Route {
+        let node = number(host.id);
+        let near = host
+            .links
+            .iter()
+            .filter(|link| link.is_up)
+            .map(|link| self.payload_of(link));
+        match (near.min(), host.detour) {
+            (Some(payload), _) => Route {
+                node,
+                hops: 1,
+                payload,
+            },
+            (None, Some((next, route))) if next != neighbour && self.config.crowd().is_none() => {
+                Route {
+                    hops: route.hops + 1,
+                    ..route
+                }
+            }
+            _ => Route {
+                node,
+                hops: 0,
+                payload: 0,
+            },
+        }
+    }
+}

@@ -1,0 +1,180 @@
+//! `ringwright bench distance`: how long a message and a write take as hosts move apart.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use ringwright_term::{Failure, Outcome};
+use ringwright_trace::html;
+
+use super::figures::{Figures, Unit};
+use super::site::{Bench, Site, now};
+use super::store::{Client, DIRECTORY, PORT};
+use crate::bench::hosts::{self, Program, address};
+use crate::bench::sample::Sample;
+
+/// Seconds for a cluster to form.
+const LIMIT: f64 = 60.0;
+/// Seconds after that until the measurement, and between two first writes.
+const SETTLE: f64 = 2.0;
+const PAUSE: f64 = 1.0;
+/// Seconds of messages, and of writes on each host.
+const SECONDS: u32 = 2;
+
+/// Measure messages and writes between distant hosts, with ringwright and, if installed, corosync and etcd in turn
+///
+/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces behind a switch that
+/// delays every packet. A message of 64 bytes goes through libcpg and encrypted knet; the next one leaves when all hosts have it.
+///
+/// A write goes over HTTP to a store on its client's own host, and is answered when a majority has it on disk: a replica of
+/// ringwright, or etcd with its defaults. Each host takes its turn with a first write after a pause, and then repeated ones.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  ringwright bench distance
+  ringwright bench distance --nodes 3,5 --round-trips 0,10,40 --svg distance.svg")]
+pub(crate) struct Distance {
+    /// Numbers of hosts, 2 to 16
+    #[arg(long, value_name = "N", value_delimiter = ',', default_value = "3", value_parser = clap::value_parser!(u32).range(2..=16))]
+    nodes: Vec<u32>,
+    /// Round trips between any two hosts, ms, up to 200
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "0,10,40", value_parser = clap::value_parser!(u32).range(..=200))]
+    round_trips: Vec<u32>,
+    /// Write all figures to a JSON file
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write a chart over the round trip to an SVG file
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
+}
+
+impl Distance {
+    pub(crate) fn run(self) -> Outcome {
+        html::try_open(self.json.iter().chain(&self.svg))?;
+        let bench = Bench::new(self.nodes.len() * self.round_trips.len())?;
+        let mut figures = Figures::over("round trip, ms");
+        for &nodes in &self.nodes {
+            for &round_trip in &self.round_trips {
+                bench
+                    .bar
+                    .set_message(format!("{nodes} hosts, {round_trip} ms"));
+                let mut site = Site::new(&bench, nodes, round_trip)?;
+                let mut add = |what: &str, program: &str, seconds| {
+                    let what = format!("{nodes} hosts: {what}");
+                    figures.add((&what, Unit::Seconds), program, round_trip, seconds);
+                };
+                measure(&mut site, &mut add)?;
+                bench.bar.inc(1);
+            }
+        }
+        bench.bar.finish_and_clear();
+        let subtitle =
+            "medians, of all hosts for writes; network namespaces of one machine, and its disk";
+        let titles = ("Messages and writes over distance", subtitle.into());
+        figures.show(titles, self.json.as_deref(), self.svg.as_deref())?;
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// Gets a figure: what it is, the program, and the seconds.
+type Add<'a> = &'a mut dyn FnMut(&str, &str, Option<f64>);
+
+fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
+    for program in [Program::Ringwright, Program::Corosync] {
+        if program == Program::Ringwright || hosts::is_installed("corosync") {
+            let seconds = message(site, program)?;
+            add("a message, back to back", &program.to_string(), seconds);
+            site.clear()?;
+        }
+    }
+    let own = std::env::current_exe()?.display().to_string();
+    let all = site.hosts.nodes();
+    let replica = |node| {
+        vec![
+            own.clone(),
+            "bench".into(),
+            "store".into(),
+            format!("{node}"),
+            all.len().to_string(),
+        ]
+    };
+    writes(site, &replica, |_| Ok("ringwright"), add)?;
+    if hosts::is_installed("etcd") {
+        let name = |client: &mut Client| {
+            let is_leader = client.is_leader()?;
+            Ok(if is_leader {
+                "etcd's leader"
+            } else {
+                "etcd elsewhere"
+            })
+        };
+        writes(site, &|node| etcd(node, &all), name, add)?;
+    }
+    Ok(())
+}
+
+fn message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure> {
+    let (all, since) = (site.hosts.nodes(), now());
+    all.iter().try_for_each(|&node| site.start(node, program))?;
+    if site.until_together("watch", &all, since, LIMIT)?.is_none() {
+        return Ok(None);
+    }
+    site.bench.pass(SETTLE)?;
+    let listeners = site.without(site.middle());
+    Ok(site.talk(&listeners, SECONDS, 0)?.map(|it| it.seconds))
+}
+
+fn etcd(node: u32, all: &[u32]) -> Vec<String> {
+    let peer = |node| format!("http://{}:2380", address(node));
+    let cluster: Vec<_> = all
+        .iter()
+        .map(|&it| format!("n{it}={}", peer(it)))
+        .collect();
+    let (cluster, peer) = (cluster.join(","), peer(node));
+    let client = format!("http://{}:{PORT}", address(node));
+    let line = format!(
+        "etcd --name n{node} --data-dir {DIRECTORY} --initial-cluster {cluster} --listen-peer-urls {peer} \
+         --initial-advertise-peer-urls {peer} --listen-client-urls {client} --advertise-client-urls {client}"
+    );
+    line.split(' ').map(str::to_owned).collect()
+}
+
+/// Starts a store with these `words` on each host, and measures writes there. `name` says what to call the one behind a client.
+fn writes(
+    site: &mut Site<'_>,
+    words: &dyn Fn(u32) -> Vec<String>,
+    name: fn(&mut Client) -> std::io::Result<&'static str>,
+    add: Add<'_>,
+) -> Result<(), Failure> {
+    let all = site.hosts.nodes();
+    let stores = all.iter().map(|&node| site.spawn(node, &words(node)));
+    let stores = stores.collect::<Result<Vec<_>, _>>()?;
+    let connect = |node| Client::connect(&site.hosts.host(node), address(node));
+    let end = now() + LIMIT;
+    while let Err(error) = all.iter().try_for_each(|&node| connect(node)?.write()) {
+        if now() > end {
+            return Err(Failure::new(format!(
+                "{} takes no writes: {error}",
+                words(1)[0]
+            )));
+        }
+        site.bench.pass(PAUSE)?;
+    }
+    site.bench.pass(SETTLE)?;
+    for &node in &all {
+        let mut client = connect(node)?;
+        let name = name(&mut client)?;
+        site.bench.pass(PAUSE)?;
+        let (end, mut times) = (now() + f64::from(SECONDS), Vec::new());
+        while times.len() < 2 || now() < end {
+            let sent = now();
+            client.write()?;
+            times.push(now() - sent);
+        }
+        let repeated = Sample::new(times[1..].iter().copied());
+        add("a repeated write", name, repeated.map(|it| it.median()));
+        add("a first write", name, Some(times[0]));
+    }
+    drop(stores);
+    site.clear()
+}

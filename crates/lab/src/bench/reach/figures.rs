@@ -1,0 +1,177 @@
+//! Figures of several programs over one variable, as a table, a chart and JSON.
+
+use std::io::Write;
+use std::path::Path;
+
+use ringwright_term::Failure;
+use ringwright_trace::html;
+use serde::Serialize;
+
+use crate::bench::sample::Sample;
+use crate::bench::table::{self, Table};
+use crate::chart::{self, Chart, Measure, Panel, Spacing};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Unit {
+    Seconds,
+    Packets,
+    /// Not worth a picture.
+    Count,
+}
+
+#[derive(Debug, Serialize)]
+struct Figure {
+    what: String,
+    unit: Unit,
+    program: String,
+    at: u32,
+    /// Absent if the program didn't get that far in time.
+    value: Option<f64>,
+}
+
+#[derive(Debug)]
+pub(super) struct Figures {
+    /// The name of the variable.
+    variable: &'static str,
+    all: Vec<Figure>,
+}
+
+/// Returns the items without repetitions, in the order in which they first occur.
+fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
+    items.fold(Vec::new(), |mut seen, item| {
+        if !seen.contains(&item) {
+            seen.push(item);
+        }
+        seen
+    })
+}
+
+impl Figures {
+    pub(super) fn over(variable: &'static str) -> Self {
+        let all = Vec::new();
+        Self { variable, all }
+    }
+
+    pub(super) fn add(
+        &mut self,
+        (what, unit): (&str, Unit),
+        program: &str,
+        at: u32,
+        value: Option<f64>,
+    ) {
+        self.all.push(Figure {
+            what: what.into(),
+            unit,
+            program: program.into(),
+            at,
+            value,
+        });
+    }
+
+    fn subjects(&self) -> Vec<(&str, Unit)> {
+        distinct(self.all.iter().map(|it| (it.what.as_str(), it.unit)))
+    }
+
+    fn programs(&self) -> Vec<String> {
+        distinct(self.all.iter().map(|it| it.program.clone()))
+    }
+
+    fn places(&self) -> Vec<u32> {
+        distinct(self.all.iter().map(|it| it.at))
+    }
+
+    /// Returns `None` if this wasn't measured, and then `None` if it never succeeded.
+    #[expect(clippy::option_option, reason = "see above")]
+    fn sample(&self, what: &str, program: &str, at: u32) -> Option<Option<Sample>> {
+        let is_it = |it: &&Figure| it.what == what && it.program == program && it.at == at;
+        let mut figures = self.all.iter().filter(is_it).peekable();
+        figures.peek()?;
+        Some(Sample::new(figures.filter_map(|it| it.value)))
+    }
+
+    /// Prints the medians, and writes the files.
+    pub(super) fn show(
+        &self,
+        (title, subtitle): (&str, String),
+        json: Option<&Path>,
+        svg: Option<&Path>,
+    ) -> Result<(), Failure> {
+        let programs = self.programs();
+        let head = [String::new(), self.variable.into()].into_iter();
+        let mut table = Table::new(1, head.chain(programs.clone()).collect());
+        for (what, unit) in self.subjects() {
+            for at in self.places() {
+                let cell = |program: &String| match self.sample(what, program, at) {
+                    None => String::new(),
+                    Some(None) => "never".into(),
+                    Some(Some(sample)) if unit == Unit::Seconds => table::seconds(sample.median()),
+                    Some(Some(sample)) if unit == Unit::Packets && sample.median() < 100.0 => {
+                        table::digits(sample.median())
+                    }
+                    Some(Some(sample)) => table::many(sample.median()),
+                };
+                let cells: Vec<_> = programs.iter().map(cell).collect();
+                if cells.iter().any(|cell| !cell.is_empty()) {
+                    table.row([vec![what.into(), at.to_string()], cells].concat());
+                }
+            }
+        }
+        let mut out = anstream::stdout().lock();
+        table.print(&mut out)?;
+        out.flush()?;
+        if let Some(path) = json {
+            let text = serde_json::to_string_pretty(&self.all).map_err(Failure::new)?;
+            html::write(path, &text)?;
+        }
+        if let Some(path) = svg {
+            html::write(path, &chart::svg(&self.chart(title, subtitle)))?;
+        }
+        Ok(())
+    }
+
+    fn chart(&self, title: &str, subtitle: String) -> Chart {
+        let places = self.places();
+        let subjects = self.subjects().into_iter();
+        let drawn = subjects.filter(|(_, unit)| *unit != Unit::Count);
+        Chart {
+            title: title.into(),
+            subtitle,
+            lines: self.programs(),
+            formula: None,
+            rows: chart::rows(drawn.map(|(what, unit)| self.panel(what, unit)), 3),
+            x: Measure {
+                name: self.variable.into(),
+                spacing: if places.contains(&0) {
+                    Spacing::Linear
+                } else {
+                    Spacing::Logarithmic
+                },
+                label: |value| format!("{value:.0}"),
+                ticks: Some(places.into_iter().map(f64::from).collect()),
+            },
+        }
+    }
+
+    fn panel(&self, what: &str, unit: Unit) -> Panel {
+        let points = |program: &String| {
+            let point = |at| Some(self.sample(what, program, at)??.point(f64::from(at)));
+            self.places().into_iter().filter_map(point).collect()
+        };
+        let (name, label): (_, fn(f64) -> String) = match unit {
+            Unit::Seconds => ("time", |value| table::short(value, "s")),
+            Unit::Packets | Unit::Count => ("packets", |value| table::short(value, "")),
+        };
+        Panel {
+            heading: what.into(),
+            y: Measure {
+                name: name.into(),
+                spacing: Spacing::Logarithmic,
+                label,
+                ticks: None,
+            },
+            points: self.programs().iter().map(points).collect(),
+            formula: Vec::new(),
+        }
+    }
+}

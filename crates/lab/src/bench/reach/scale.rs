@@ -1,0 +1,235 @@
+//! `ringwright bench scale`: what a change, an idle ring and a lone message cost as a cluster grows.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use nix::sys::signal::Signal;
+use ringwright_term::{Failure, Outcome};
+use ringwright_trace::html;
+
+use super::figures::{Figures, Unit};
+use super::site::{Bench, Site, now};
+use crate::bench::hosts::{self, Program};
+
+/// Seconds for one change of the ring.
+const LIMIT: f64 = 120.0;
+/// Seconds over which an idle ring is measured, and one with five messages a second.
+const SECONDS: u32 = 10;
+const PAUSE_MS: u32 = 200;
+
+/// Measure what large rings of real daemons cost, with ringwright and, if installed, corosync in turn
+///
+/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces, whose daemons use
+/// encrypted knet, corosync's default timers, and no real-time priority; ringwright detects failures fast. All nodes start, idle, and
+/// carry five messages a second of one sender. Then one is killed, returns, and is cut off.
+///
+/// A time ends when the last member has synchronised its services on the new ring. Packets are those of all hosts, of any protocol,
+/// until a second later.
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  ringwright bench scale
+  ringwright bench scale --nodes 128 --steady 600
+  ringwright bench scale --nodes 32 --corosync-max 0 --rolling")]
+pub(crate) struct Scale {
+    /// Numbers of nodes, 3 to 250
+    #[arg(long, value_name = "N", value_delimiter = ',', default_value = "4,8,16,32", value_parser = clap::value_parser!(u32).range(3..=250))]
+    nodes: Vec<u32>,
+    /// The most nodes for corosync, which needs a minute for each fault among 32
+    #[arg(long, value_name = "N", default_value = "32")]
+    corosync_max: u32,
+    /// Seconds with five messages a second, in which new rings are counted
+    #[arg(long, value_name = "SECONDS", default_value_t = SECONDS, value_parser = clap::value_parser!(u32).range(1..))]
+    steady: u32,
+    /// Also restart all daemons in turn, while each node is in two groups that exchange state at every change, as in Proxmox VE
+    #[arg(long)]
+    rolling: bool,
+    /// Write all figures to a JSON file
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write a chart over the number of nodes to an SVG file
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
+}
+
+impl Scale {
+    pub(crate) fn run(self) -> Outcome {
+        html::try_open(self.json.iter().chain(&self.svg))?;
+        let has_corosync =
+            |nodes: u32| nodes <= self.corosync_max && hosts::is_installed("corosync");
+        let steps = self
+            .nodes
+            .iter()
+            .map(|&nodes| 1 + usize::from(has_corosync(nodes)));
+        let bench = Bench::new(steps.sum())?;
+        let mut figures = Figures::over("nodes");
+        for &nodes in &self.nodes {
+            let mut site = Site::new(&bench, nodes, 0)?;
+            let programs = [Program::Ringwright, Program::Corosync];
+            for &program in &programs[..=usize::from(has_corosync(nodes))] {
+                let mut trial = Trial {
+                    site: &mut site,
+                    figures: &mut figures,
+                    program,
+                    nodes,
+                };
+                trial.run(&self)?;
+                site.clear()?;
+                bench.bar.inc(1);
+            }
+        }
+        bench.bar.finish_and_clear();
+        let subtitle =
+            "encrypted knet, default timers, network namespaces of one machine; ringwright is fast";
+        let titles = ("Large rings of real daemons", subtitle.into());
+        figures.show(titles, self.json.as_deref(), self.svg.as_deref())?;
+        Ok(ExitCode::SUCCESS)
+    }
+}
+
+/// One program on one site.
+struct Trial<'a, 'b> {
+    site: &'a mut Site<'b>,
+    figures: &'a mut Figures,
+    program: Program,
+    nodes: u32,
+}
+
+impl Trial<'_, '_> {
+    fn add(&mut self, what: &str, unit: Unit, value: Option<f64>) {
+        self.figures
+            .add((what, unit), &self.program.to_string(), self.nodes, value);
+    }
+
+    fn announce(&self, step: &str) {
+        let message = format!("{}, {} nodes: {step}", self.program, self.nodes);
+        self.site.bench.bar.set_message(message);
+    }
+
+    fn run(&mut self, options: &Scale) -> Result<(), Failure> {
+        let (all, victim, program) = (self.site.hosts.nodes(), self.site.middle(), self.program);
+        let others = self.site.without(victim);
+        let start_all =
+            |site: &mut Site<'_>| all.iter().try_for_each(|&node| site.start(node, program));
+        if !self.change("cold start", &all, start_all)? {
+            return Ok(());
+        }
+        self.idle()?;
+        self.talk(options.steady)?;
+        if options.rolling {
+            self.restart_in_turn()?;
+        }
+        let kill = |site: &mut Site<'_>| {
+            site.hosts.signal(victim, Signal::SIGKILL)?;
+            site.hosts.wait(victim)
+        };
+        if self.change("one killed", &others, kill)?
+            && self.change("it returns", &all, |site| site.start(victim, program))?
+        {
+            self.settle()?;
+            self.change("one cut off", &others, |site| {
+                site.hosts.set_port(victim, false)
+            })?;
+        }
+        self.site.hosts.set_port(victim, true)
+    }
+
+    /// Lets the last change pass. For a while it makes the nodes wait longer, as any slow rotation does.
+    fn settle(&self) -> Result<(), Failure> {
+        self.site.bench.pass(f64::from(self.nodes) / 4.0)
+    }
+
+    /// Measures a change after which `members` should form one ring. Returns true if they do.
+    fn change(
+        &mut self,
+        name: &str,
+        members: &[u32],
+        cause: impl FnOnce(&mut Site<'_>) -> Result<(), Failure>,
+    ) -> Result<bool, Failure> {
+        self.announce(name);
+        let (before, since) = (self.site.hosts.packets()?, now());
+        cause(self.site)?;
+        let took = self.site.until_together("watch", members, since, LIMIT)?;
+        self.site.bench.pass(1.0)?;
+        let packets = self.site.hosts.packets()? - before;
+        self.add(&format!("{name}: time"), Unit::Seconds, took);
+        self.add(
+            &format!("{name}: packets"),
+            Unit::Packets,
+            took.map(|_| packets),
+        );
+        if members.len() < self.nodes as usize {
+            let rings = self.site.rings_since(members, since);
+            self.add(&format!("{name}: new rings"), Unit::Count, Some(rings));
+        }
+        Ok(took.is_some())
+    }
+
+    fn idle(&mut self) -> Result<(), Failure> {
+        self.announce("idle");
+        self.settle()?;
+        let (before, since) = (self.site.hosts.packets()?, now());
+        self.site.bench.pass(SECONDS.into())?;
+        let rate = (self.site.hosts.packets()? - before) / (now() - since) / f64::from(self.nodes);
+        self.add(
+            "idle: packets a second of a node",
+            Unit::Packets,
+            Some(rate),
+        );
+        Ok(())
+    }
+
+    fn talk(&mut self, seconds: u32) -> Result<(), Failure> {
+        self.announce("five messages a second");
+        let since = now();
+        let talk = self.site.talk(&[1], seconds, PAUSE_MS)?;
+        self.add(
+            "a lone message: packets",
+            Unit::Packets,
+            talk.as_ref().map(|it| it.packets),
+        );
+        self.add(
+            "a lone message: time",
+            Unit::Seconds,
+            talk.map(|it| it.seconds),
+        );
+        let rings = self.site.rings_since(&self.site.hosts.nodes(), since);
+        self.add(
+            &format!("{seconds} s of those: new rings"),
+            Unit::Count,
+            Some(rings),
+        );
+        Ok(())
+    }
+
+    fn restart_in_turn(&mut self) -> Result<(), Failure> {
+        self.announce("rolling restart");
+        let (all, since) = (self.site.hosts.nodes(), now());
+        for &node in &all {
+            self.site.watch(node, "exchange")?;
+        }
+        let mut is_together = self
+            .site
+            .until_together("exchange", &all, since, LIMIT)?
+            .is_some();
+        let begun = now();
+        for &node in &all {
+            if !is_together {
+                break;
+            }
+            let since = now();
+            self.site.hosts.signal(node, Signal::SIGTERM)?;
+            self.site.hosts.wait(node)?;
+            self.site.start(node, self.program)?;
+            self.site.watch(node, "exchange")?;
+            is_together = self
+                .site
+                .until_together("exchange", &all, since, LIMIT)?
+                .is_some();
+        }
+        let each = is_together.then(|| (now() - begun) / f64::from(self.nodes));
+        self.add("a restart, until all have each state", Unit::Seconds, each);
+        self.settle()
+    }
+}

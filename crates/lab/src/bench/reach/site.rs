@@ -1,0 +1,321 @@
+//! Hosts with daemons, and the programs that watch and load them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::io::{BufRead, BufReader};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use indicatif::{ProgressBar, ProgressStyle};
+use nix::time::{ClockId, clock_gettime};
+use nix::unistd::geteuid;
+use ringwright_term::Failure;
+use tempfile::TempDir;
+
+use crate::bench::hosts::{self, Hosts, Program, Timers, Transport};
+
+/// Time between two looks at what the watchers have printed.
+const POLL: Duration = Duration::from_millis(100);
+
+/// The kernel's limit for the neighbours of all namespaces together.
+const NEIGHBOURS_MAX: &str = "/proc/sys/net/ipv4/neigh/default/gc_thresh3";
+
+/// Returns the seconds on the clock that the probes use.
+pub(super) fn now() -> f64 {
+    let now = clock_gettime(ClockId::CLOCK_MONOTONIC);
+    now.map_or(0.0, |now| Duration::from(now).as_secs_f64())
+}
+
+/// What all sites of a run share.
+pub(super) struct Bench {
+    dir: TempDir,
+    stop: &'static AtomicBool,
+    pub(super) bar: ProgressBar,
+}
+
+impl Bench {
+    /// Compiles the probe for a run of this many `steps`.
+    pub(super) fn new(steps: usize) -> Result<Self, Failure> {
+        if !geteuid().is_root() {
+            return Err(Failure::new("creating network namespaces requires root"));
+        }
+        let dir = tempfile::tempdir()?;
+        fs::write(dir.path().join("probe.c"), include_str!("probe.c"))?;
+        let mut cc = Command::new("cc");
+        cc.args([
+            "-O2",
+            "-o",
+            "probe",
+            "probe.c",
+            "-lcpg",
+            "-lquorum",
+            "-lpthread",
+        ]);
+        if !cc.current_dir(&dir).status().is_ok_and(|it| it.success()) {
+            return Err(Failure::new(
+                "this benchmark needs a C compiler and the headers of libcpg and libquorum",
+            ));
+        }
+        let style = ProgressStyle::with_template("{bar:40} {pos}/{len} clusters  {msg}");
+        let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
+        Ok(Self {
+            dir,
+            stop: hosts::stop_on_interrupt(),
+            bar: ProgressBar::new(steps as u64).with_style(style),
+        })
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// Lets this many seconds pass; fails after Ctrl-C.
+    #[expect(clippy::disallowed_methods, reason = "real daemons need real time")]
+    pub(super) fn pass(&self, seconds: f64) -> Result<(), Failure> {
+        let end = now() + seconds;
+        while !self.stop.load(Ordering::Relaxed) {
+            if now() >= end {
+                return Ok(());
+            }
+            std::thread::sleep(POLL);
+        }
+        Err(Failure::new("interrupted"))
+    }
+}
+
+/// A process that is killed when dropped.
+pub(super) struct Process(Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// A line of a watcher: when its node had which ring, and the number of members.
+#[derive(Clone, Copy, Debug)]
+struct Seen {
+    node: u32,
+    at: f64,
+    ring: u64,
+    members: usize,
+}
+
+/// What a lone sender has measured.
+pub(super) struct Talk {
+    /// Median time until all listeners had a message.
+    pub(super) seconds: f64,
+    /// Packets of all hosts for each message.
+    pub(super) packets: f64,
+}
+
+pub(super) struct Site<'a> {
+    pub(super) bench: &'a Bench,
+    /// The probes on each host, by their first word. They end before the hosts do.
+    probes: BTreeMap<(u32, &'static str), Process>,
+    switch: Option<Process>,
+    pub(super) hosts: Hosts,
+}
+
+impl<'a> Site<'a> {
+    /// Creates hosts that are `round_trip` ms apart.
+    pub(super) fn new(bench: &'a Bench, nodes: u32, round_trip: u32) -> Result<Self, Failure> {
+        let limit = fs::read_to_string(NEIGHBOURS_MAX).ok();
+        if limit
+            .and_then(|it| it.trim().parse().ok())
+            .is_some_and(|it: u32| it < nodes * nodes)
+        {
+            return Err(Failure::new(format!(
+                "{nodes} hosts need more neighbours than the kernel keeps: write {} to {NEIGHBOURS_MAX}",
+                2 * nodes * nodes
+            )));
+        }
+        let timers = Timers {
+            token: 3000,
+            token_coefficient: 650,
+            is_patient: false,
+        };
+        let hosts = Hosts::new(nodes, timers, Transport::Knet)?;
+        // Many daemons with real-time priority would starve the machine.
+        hosts.extend_conf("system {\n sched_rr: no\n}\n")?;
+        let mut site = Self {
+            bench,
+            probes: BTreeMap::new(),
+            switch: None,
+            hosts,
+        };
+        if round_trip > 0 {
+            site.add_delay(round_trip)?;
+        }
+        Ok(site)
+    }
+
+    fn add_delay(&mut self, round_trip: u32) -> Result<(), Failure> {
+        let mut command = Command::new("ip");
+        command.args(["netns", "exec", &self.hosts.hub(), "chrt", "--rr", "1"]);
+        command.arg(self.bench.path("probe")).arg("delay");
+        command
+            .args([round_trip as usize * 500, self.hosts.nodes().len()].map(|it| it.to_string()));
+        let switch = self
+            .switch
+            .insert(Process(command.stdout(Stdio::piped()).spawn()?));
+        let ready = switch
+            .0
+            .stdout
+            .take()
+            .and_then(|out| BufReader::new(out).lines().next());
+        ready.ok_or_else(|| Failure::new("a delay needs /dev/net/tun"))??;
+        self.hosts.connect_to_taps()
+    }
+
+    /// Starts a program on a host; its output is discarded.
+    pub(super) fn spawn(&self, node: u32, words: &[String]) -> Result<Process, Failure> {
+        let mut command = self.hosts.command(node, words);
+        let quiet = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null());
+        Ok(Process(quiet.spawn()?))
+    }
+
+    fn probe(&self, node: u32, words: &[&str]) -> Command {
+        let probe = self.bench.path("probe").display().to_string();
+        let words = words.iter().map(|&word| word.to_owned());
+        let mut command = self
+            .hosts
+            .command(node, &[vec![probe], words.collect()].concat());
+        command.stdin(Stdio::null());
+        command
+    }
+
+    /// Starts the probe `watch` or `exchange` on a host, in place of an earlier one.
+    pub(super) fn watch(&mut self, node: u32, kind: &'static str) -> Result<(), Failure> {
+        let lines = File::options()
+            .create(true)
+            .append(true)
+            .open(self.bench.path(kind))?;
+        let child = self
+            .probe(node, &[kind, &node.to_string()])
+            .stdout(lines)
+            .spawn()?;
+        self.probes.insert((node, kind), Process(child));
+        Ok(())
+    }
+
+    /// Starts a daemon and its watcher.
+    pub(super) fn start(&mut self, node: u32, program: Program) -> Result<(), Failure> {
+        self.hosts.start(node, program)?;
+        self.watch(node, "watch")
+    }
+
+    /// Ends all programs, and removes their state.
+    pub(super) fn clear(&mut self) -> Result<(), Failure> {
+        self.probes.clear();
+        self.hosts.clear()
+    }
+
+    fn seen_since(&self, kind: &str, since: f64) -> Vec<Seen> {
+        let text = fs::read_to_string(self.bench.path(kind)).unwrap_or_default();
+        let seen = |line: &str| {
+            let mut words = line.split(' ');
+            Some(Seen {
+                node: words.next()?.parse().ok()?,
+                at: words.next()?.parse().ok()?,
+                ring: words.next()?.parse().ok()?,
+                members: words.next()?.parse().ok()?,
+            })
+        };
+        let whole = &text[..text.rfind('\n').unwrap_or(0)];
+        let lines = whole.lines().rev().filter_map(seen);
+        // Lines are only nearly in order.
+        let recent = lines.take_while(|it| it.at > since - 10.0);
+        recent.filter(|it| it.at > since).collect()
+    }
+
+    /// Returns the number of rings that `nodes` have had since that time.
+    pub(super) fn rings_since(&self, nodes: &[u32], since: f64) -> f64 {
+        let seen = self.seen_since("watch", since).into_iter();
+        let rings: BTreeSet<_> = seen
+            .filter(|it| nodes.contains(&it.node))
+            .map(|it| it.ring)
+            .collect();
+        crate::bench::sample::float(rings.len() as u64)
+    }
+
+    /// Waits until the probes of a `kind` on these nodes agree that they, and no others, are together. Returns the seconds from
+    /// `since` until then; `None` after `limit` seconds.
+    pub(super) fn until_together(
+        &self,
+        kind: &str,
+        nodes: &[u32],
+        since: f64,
+        limit: f64,
+    ) -> Result<Option<f64>, Failure> {
+        while now() < since + limit {
+            let seen = self.seen_since(kind, since);
+            let last = |node: &u32| seen.iter().find(|it| it.node == *node);
+            let last: Option<Vec<_>> = nodes.iter().map(last).collect();
+            if let Some(last) = last
+                && last
+                    .iter()
+                    .all(|it| (it.ring, it.members) == (last[0].ring, nodes.len()))
+            {
+                return Ok(last.iter().map(|it| it.at - since).reduce(f64::max));
+            }
+            self.bench.pass(POLL.as_secs_f64() / 2.0)?;
+        }
+        Ok(None)
+    }
+
+    /// Sends small messages from the middle node for `seconds`, each `pause_ms` on average after `listeners` had the last. `None` if
+    /// one of them takes a minute.
+    pub(super) fn talk(
+        &mut self,
+        listeners: &[u32],
+        seconds: u32,
+        pause_ms: u32,
+    ) -> Result<Option<Talk>, Failure> {
+        let file = self.bench.path("arrivals").display().to_string();
+        for &node in listeners {
+            let child = self.probe(node, &["listen", &file]).spawn()?;
+            self.probes.insert((node, "listen"), Process(child));
+        }
+        self.bench.pass(1.0)?;
+        let numbers =
+            [listeners.len(), seconds as usize, pause_ms as usize].map(|it| it.to_string());
+        let words = ["talk", &file, &numbers[0], &numbers[1], &numbers[2]];
+        let before = self.hosts.packets()?;
+        let output = self.probe(self.middle(), &words).output()?;
+        let packets = self.hosts.packets()? - before;
+        self.probes.retain(|(_, kind), _| *kind != "listen");
+        let text = String::from_utf8_lossy(&output.stdout);
+        let mut numbers = text
+            .split_whitespace()
+            .filter_map(|it| it.parse::<f64>().ok());
+        Ok(numbers
+            .next()
+            .zip(numbers.next())
+            .map(|(count, seconds)| Talk {
+                seconds,
+                packets: packets / count,
+            }))
+    }
+
+    /// Returns the node that sends, and that fails.
+    pub(super) fn middle(&self) -> u32 {
+        let nodes = self.hosts.nodes();
+        nodes[nodes.len() / 2]
+    }
+
+    pub(super) fn without(&self, node: u32) -> Vec<u32> {
+        self.hosts
+            .nodes()
+            .into_iter()
+            .filter(|it| *it != node)
+            .collect()
+    }
+}

@@ -1,0 +1,72 @@
+//! How often a node repeats itself in a large ring.
+//!
+//! A JOIN of each node to all others takes n² datagrams. corosync sends one at each change of its lists, and again every `join`. With
+//! many nodes, those that wait then bury the answers that they wait for.
+
+use core::time::Duration;
+
+use super::context::Context;
+use super::timers::Timer;
+
+/// The time between JOINs, and the wait for suspects, grow by their configured length with each of this many candidates.
+const CANDIDATES_PER_STEP: usize = 16;
+
+/// A JOIN is repeated at least this often within `consensus`.
+const REPEATS_MIN: u32 = 16;
+
+/// Changes of the lists are sent at most this often between two repetitions.
+const CHANGES_MAX: u32 = 8;
+
+impl Context {
+    /// Returns 1 for a small ring, and one more with each step.
+    pub(super) fn size(&self) -> u32 {
+        let steps = self.lists.proc().len().div_ceil(CANDIDATES_PER_STEP);
+        u32::try_from(steps.max(1)).unwrap_or(1)
+    }
+
+    pub(super) fn is_large(&self) -> bool {
+        self.size() > 1 && !self.is_corosync()
+    }
+
+    /// Returns the time after which a JOIN is repeated.
+    pub(super) fn join_interval(&self) -> Duration {
+        let join = self.timing.join;
+        if !self.is_large() {
+            return join;
+        }
+        let spaced = (join * self.size()).min(self.timing.consensus / REPEATS_MIN);
+        spaced.max(join)
+    }
+
+    /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
+    /// `send_join` asks for. Schedules its repetition.
+    pub(super) fn send_join_spaced(&mut self) {
+        self.start(Timer::Join, self.join_interval());
+        if let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) {
+            let delay = Duration::from_nanos(self.next_random() % spread);
+            return self.start(Timer::DelayedJoin, delay);
+        }
+        let earliest = self.last_join + self.join_interval() / CHANGES_MAX;
+        if self.is_large() && self.now < earliest {
+            self.timers.set(Timer::DelayedJoin, earliest);
+        } else {
+            self.send_current_join();
+        }
+    }
+
+    /// Another node has agreed. While answers still arrive in a large ring, a repeated JOIN would only delay the rest.
+    pub(super) fn postpone_join(&mut self) {
+        if self.is_large() {
+            let latest = self.last_join + self.join_interval() * 2;
+            let next = self.now + self.join_interval();
+            self.timers.set(Timer::Join, next.min(latest).max(self.now));
+        }
+    }
+
+    /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
+    /// another reason, above all in a large ring, where every node would repeat itself during each slow rotation.
+    pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
+        let part = if self.is_large() { 2 } else { 16 };
+        (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
+    }
+}
