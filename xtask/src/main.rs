@@ -10,7 +10,7 @@ const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in api/; --check"),
     (
         "audit",
-        "docs, the public API, licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
+        "lints of tests, docs, the public API, licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (

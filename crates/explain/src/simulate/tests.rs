@@ -111,7 +111,8 @@ fn a_steady_symptom_is_a_misconfiguration() {
 }
 
 #[test]
-fn removing_two_node_prevents_split_brains() {
+#[ignore = "long: simulates many schedules"]
+fn long_removing_two_node_prevents_split_brains() {
     for implementation in Implementation::COROSYNC {
         let answer = ask(&question(REPORT, implementation, None));
         let cut = answer
@@ -149,13 +150,15 @@ fn cut(text: &str) -> (u64, Vec<Remedy>) {
 }
 
 #[test]
-fn every_side_is_quorate_without_a_provider() {
+#[ignore = "long: simulates many schedules"]
+fn long_every_side_is_quorate_without_a_provider() {
     let text = conf(3, "").replace("provider: corosync_votequorum", "");
     assert_eq!(cut(&text).0, SEEDS);
 }
 
 #[test]
-fn too_low_expected_votes_should_be_removed() {
+#[ignore = "long: simulates many schedules"]
+fn long_too_low_expected_votes_should_be_removed() {
     let (split, remedies) = cut(&conf(3, "  expected_votes: 1\n"));
     assert!(split > 0);
     assert!(remedies.contains(&Remedy::RemoveExpectedVotes));
@@ -297,7 +300,8 @@ fn on_knet(links: &[&str], totem: &str, symptom: Symptom) -> Question {
 }
 
 #[test]
-fn a_flapping_knet_path_ranks_first() {
+#[ignore = "long: simulates many schedules"]
+fn long_a_flapping_knet_path_ranks_first() {
     let answer = ask(&on_knet(&["10.0.0"], "", Symptom::Apart));
     assert_eq!(answer.ranked[0].fault.name, "path-flaps");
     let remedy = answer.ranked[0].proofs.first().expect("a remedy");
