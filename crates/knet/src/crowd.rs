@@ -1,4 +1,4 @@
-//! What a large cluster does less often.
+//! A large cluster checks its links and advertises its routes less often.
 //!
 //! Links grow with the square of the nodes. What is cheap for each link of a small cluster would drown the ring's own messages in a
 //! large one, and a network that is drowning makes every link look broken.

@@ -10,7 +10,7 @@ use ringwright_totem::{Instant, NodeId};
 
 use crate::host::Host;
 
-/// What was found at the last look at a host.
+/// The result of the last look at a host.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Outlook {
     /// When its next timer is due.

@@ -72,7 +72,7 @@ struct Refusal {
     until: Instant,
 }
 
-/// What speaks for a check of a link in a large cluster.
+/// The reason to check a link in a large cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Need {
     /// No message has left since the last ping, or since the node's last message.

@@ -1,4 +1,4 @@
-//! What ringwright's nodes append to a token or a hold cancel, 12 bytes. corosync ignores it, and doesn't pass it on.
+//! ringwright's nodes append 12 bytes to a token or a hold cancel. corosync ignores them, and doesn't pass them on.
 //!
 //! | off | size | field |
 //! |---|---|---|

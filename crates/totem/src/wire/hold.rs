@@ -16,7 +16,7 @@ pub struct HoldCancel {
     pub header: Header,
     /// The ring whose token is held.
     pub ring_id: RingId,
-    /// What it says about the floor; corosync says nothing.
+    /// A request for the floor, or its handover; corosync sends neither.
     pub motion: Option<Motion>,
 }
 

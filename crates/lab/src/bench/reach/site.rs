@@ -28,7 +28,7 @@ pub(super) fn now() -> f64 {
     now.map_or(0.0, |now| Duration::from(now).as_secs_f64())
 }
 
-/// What all sites of a run share.
+/// The probe, the progress bar and the flag for Ctrl-C, which all sites of a run share.
 pub(super) struct Bench {
     dir: TempDir,
     stop: &'static AtomicBool,
@@ -105,7 +105,7 @@ struct Seen {
     members: usize,
 }
 
-/// What a lone sender has measured.
+/// The time and the packets that a lone sender's messages took.
 pub(super) struct Talk {
     /// Median time until all listeners had a message.
     pub(super) seconds: f64,

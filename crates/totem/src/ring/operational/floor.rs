@@ -38,7 +38,7 @@ const ASKERS_MAX: usize = 2;
 /// The token's sequence lags behind what is sent between visits, so that must stay far from the end of the window.
 const UNCONFIRMED_MAX: u32 = WINDOW_MAX / 4;
 
-/// What one member knows of the floor.
+/// One member's view of the floor. It may lag, unless that member is the holder.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Floor {
