@@ -157,8 +157,8 @@ impl Write for Writer {
 pub(super) struct Snapshots {
     /// The log's path and its lock; `None` for memory.
     place: Option<(PathBuf, Lock)>,
-    /// The slots that are in use, or are being emptied.
-    slots: BTreeMap<usize, Arc<Slot>>,
+    /// The slots that are in use; `None` while one is being emptied.
+    slots: BTreeMap<usize, Option<Arc<Slot>>>,
     kept: BTreeMap<Id, Arc<Slot>>,
 }
 
@@ -184,7 +184,7 @@ impl Snapshots {
             let slot = Arc::new(Slot::File(path.clone(), file.into(), lock.clone()));
             match wanted.filter(|id| this.kept.is_empty() && id.len == len && slot.holds(*id, 0)) {
                 Some(id) => {
-                    this.slots.insert(number, slot.clone());
+                    this.slots.insert(number, Some(slot.clone()));
                     this.kept.insert(id, slot);
                 }
                 None => others.push((path, number)),
@@ -223,7 +223,7 @@ impl Snapshots {
             ),
             None => Slot::Memory(RwLock::default()),
         });
-        self.slots.insert(number, slot.clone());
+        self.slots.insert(number, Some(slot.clone()));
         Ok(Writer::new(slot))
     }
 
@@ -237,20 +237,37 @@ impl Snapshots {
         self.kept.remove(&id);
     }
 
-    /// Forgets the snapshots that aren't needed. Returns a slot that nothing uses any more; empty it, then call [`Snapshots::free`].
+    /// Forgets the snapshots that aren't needed. Returns a slot that nothing uses any more, once; empty it, then call [`Snapshots::free`].
     pub(super) fn unused(&mut self, is_needed: impl Fn(Id) -> bool) -> Option<(usize, Arc<Slot>)> {
         if self.slots.len() < 2 {
             return None;
         }
         self.kept.retain(|id, _| is_needed(*id));
-        let (number, slot) = self
-            .slots
-            .iter()
-            .find(|(_, slot)| Arc::strong_count(slot) == 1)?;
-        Some((*number, slot.clone()))
+        self.slots.iter_mut().find_map(|(number, slot)| {
+            let unused = slot.take_if(|slot| Arc::strong_count(slot) == 1)?;
+            Some((*number, unused))
+        })
     }
 
     pub(super) fn free(&mut self, number: usize) {
         self.slots.remove(&number);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A second job would remove the next snapshot that gets this number.
+    #[test]
+    fn a_slot_is_emptied_once_and_not_filled_meanwhile() {
+        let mut snapshots = Snapshots::default();
+        let _first = snapshots.writer().unwrap();
+        drop(snapshots.writer());
+        let mut unused = || snapshots.unused(|_| true).map(|(number, _)| number);
+        assert_eq!([unused(), unused()], [Some(1), None]);
+        let _third = snapshots.writer().unwrap();
+        snapshots.free(1);
+        assert!(snapshots.slots.keys().eq(&[0, 2]));
     }
 }
