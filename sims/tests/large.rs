@@ -30,6 +30,18 @@ fn a_host_that_is_cut_off_is_noticed_by_the_few_that_watch_it() {
     assert!(joins <= 3 * 34 * 34, "{joins}");
 }
 
+/// Otherwise slow processors never get to the commit token.
+#[test]
+fn nodes_that_only_wait_for_the_commit_token_seldom_repeat_their_joins_to_all() {
+    let mut c = idle(Settings::new(34, 1));
+    c.drop_next(2, Kind::Commit, 1000).crash(20);
+    c.pass(Duration::from_secs(1));
+    let before = c.world().traffic();
+    c.pass(Duration::from_millis(1500));
+    let joins = (c.world().traffic() - before).amount(Kind::Join).datagrams;
+    assert!((34..=4 * 34 * 34).contains(&joins), "{joins}");
+}
+
 /// No node watches both, and `consensus` is half a minute.
 #[test]
 fn two_distant_hosts_that_are_cut_off_are_noticed_by_their_silence() {

@@ -226,7 +226,11 @@ impl Link {
     fn check_after(&self, pinged: Instant, usual: Duration) -> Duration {
         match (self.crowd, self.need) {
             (None, _) | (_, Need::Urgent) => usual,
-            (Some(crowd), Need::Since(since)) => usual.max(since + crowd.grace() - pinged),
+            (Some(crowd), Need::Since(since)) => {
+                // Under overload, the node's own message is as late as its answers. Pings would only add to the load.
+                let grace = crowd.grace().max(self.patience() * 4);
+                usual.max(since + grace - pinged)
+            }
             (Some(_), Need::None) => self.timing.ping_interval,
         }
     }

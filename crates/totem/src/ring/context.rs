@@ -382,15 +382,27 @@ impl Context {
         let mut w = self.arena.writer(HOLD_CANCEL_LEN_MAX);
         frame.write(&mut w);
         let datagram = self.arena.finish(w);
+        self.send(to, datagram);
+    }
+
+    fn send(&mut self, to: Target, datagram: Bytes) {
         match to {
             Target::All => self.multicast(datagram),
             Target::Node(node) => self.unicast(node, datagram),
         }
     }
 
-    pub(super) fn send_join(&mut self, header_node: NodeId, proc: &[NodeId], failed: &[NodeId]) {
+    pub(super) fn send_join(
+        &mut self,
+        to: Target,
+        header_node: NodeId,
+        proc: &[NodeId],
+        failed: &[NodeId],
+    ) {
         self.stats.memb_join_tx += 1;
-        self.last_join = self.now;
+        if to == Target::All {
+            self.last_join = self.now;
+        }
         let join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
@@ -402,15 +414,15 @@ impl Context {
             proc_list: proc.to_vec(),
             failed_list: failed.to_vec(),
         };
-        self.multicast(join.encode());
+        self.send(to, join.encode());
     }
 
-    pub(super) fn send_current_join(&mut self) {
+    pub(super) fn send_current_join(&mut self, to: Target) {
         if self.is_disk_stuck(self.timing.consensus) {
             return;
         }
         let (proc, failed) = (self.lists.proc().to_vec(), self.lists.failed().to_vec());
-        self.send_join(self.me, &proc, &failed);
+        self.send_join(to, self.me, &proc, &failed);
     }
 
     /// Multicasts the next packet, if there is one, as message `seq` of the current ring. Returns it in the form to be stored.

@@ -359,6 +359,12 @@ impl Gather {
             .all(|node| self.consensus.contains(&node))
     }
 
+    /// Returns true if all candidates have agreed, and none has changed its mind since.
+    pub(super) fn is_unanimous(&self, cx: &Context) -> bool {
+        let mut lists = self.failed_by.values();
+        self.agreed(cx) && lists.all(|failed| failed == cx.lists.failed())
+    }
+
     pub(super) fn commit_if_agreed(&self, cx: &mut Context) -> Option<Phase> {
         if !self.agreed(cx) || !cx.reserve(cx.ring_seq_high + 4) {
             return None;

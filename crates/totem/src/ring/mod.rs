@@ -244,7 +244,7 @@ impl Ring {
         let Context { lists, me, .. } = &self.cx;
         let me = *me;
         let (proc, failed) = lists.without(me);
-        self.cx.send_join(NodeId(0), &proc, &failed);
+        self.cx.send_join(Target::All, NodeId(0), &proc, &failed);
     }
 
     /// Returns the next output, oldest first.
@@ -615,8 +615,11 @@ impl Ring {
         match timer {
             Timer::Pause => self.cx.on_pause_timer(),
             Timer::Ping => self.on_ping_timer(),
-            Timer::DelayedJoin => self.cx.send_current_join(),
-            Timer::Join => self.cx.send_join_spaced(),
+            Timer::DelayedJoin => self.cx.send_current_join(Target::All),
+            Timer::Join => {
+                let agreed = matches!(&self.phase, Phase::Gather(it) if it.is_unanimous(&self.cx));
+                self.cx.repeat_join(agreed);
+            }
             Timer::Consensus => {
                 if let Phase::Gather(phase) = &mut self.phase {
                     let next = phase.on_consensus_timeout(&mut self.cx);

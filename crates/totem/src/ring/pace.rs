@@ -83,6 +83,11 @@ impl Pace {
         self.lateness.get(now)
     }
 
+    /// Returns the same as `lateness`, without single pauses.
+    pub(super) fn usual_lateness(&self, now: Instant) -> Duration {
+        self.usual_lateness.get(now)
+    }
+
     /// Returns how long an answer from any member may take. No round trip is longer than a rotation.
     pub(super) fn delay(&self, now: Instant) -> Duration {
         self.transit.get(now) + self.lateness.get(now)

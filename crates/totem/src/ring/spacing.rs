@@ -1,10 +1,12 @@
 //! How often a node repeats itself in a large ring.
 //!
 //! A JOIN of each node to all others takes n² datagrams. corosync sends one at each change of its lists, and again every `join`. With
-//! many nodes, those that wait then bury the answers that they wait for.
+//! many nodes, those that wait then bury the answers that they wait for, and the commit token. If the processors can't keep up with
+//! the repetitions, no ring ever forms.
 
 use core::time::Duration;
 
+use super::Target;
 use super::context::Context;
 use super::timers::Timer;
 
@@ -17,6 +19,9 @@ const REPEATS_MIN: u32 = 16;
 /// Changes of the lists are sent at most this often between two repetitions.
 const CHANGES_MAX: u32 = 8;
 
+/// Once all have agreed, only one repetition in this many goes to all nodes.
+const AGREED_FACTOR: u32 = 4;
+
 impl Context {
     /// Returns 1 for a small ring, and one more with each step.
     pub(super) fn size(&self) -> u32 {
@@ -28,14 +33,20 @@ impl Context {
         self.size() > 1 && !self.is_corosync()
     }
 
+    /// Returns how late this process usually runs, if the ring is large. There the nodes' own datagrams may be the cause.
+    pub(super) fn overload(&self) -> Duration {
+        let lateness = self.is_large().then(|| self.pace.usual_lateness(self.now));
+        lateness.unwrap_or_default()
+    }
+
     /// Returns the time after which a JOIN is repeated.
     pub(super) fn join_interval(&self) -> Duration {
         let join = self.timing.join;
         if !self.is_large() {
             return join;
         }
-        let spaced = (join * self.size()).min(self.timing.consensus / REPEATS_MIN);
-        spaced.max(join)
+        let spaced = (join * self.size()).max(self.overload() * 2);
+        spaced.min(self.timing.consensus / REPEATS_MIN).max(join)
     }
 
     /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
@@ -50,7 +61,23 @@ impl Context {
         if self.is_large() && self.now < earliest {
             self.timers.set(Timer::DelayedJoin, earliest);
         } else {
-            self.send_current_join();
+            self.send_current_join(Target::All);
+        }
+    }
+
+    /// Repeats the JOIN. If this node `has_consensus`, mostly to the representative alone: the others accept its commit token
+    /// whichever JOINs they have missed.
+    pub(super) fn repeat_join(&mut self, has_consensus: bool) {
+        let interval = self.join_interval();
+        let is_recent = self.now < self.last_join + interval * AGREED_FACTOR;
+        let may_spare = has_consensus && is_recent && self.is_large();
+        let rep = self.lists.candidates().next();
+        match rep.filter(|_| may_spare) {
+            Some(rep) => {
+                self.start(Timer::Join, interval);
+                self.send_current_join(Target::Node(rep));
+            }
+            None => self.send_join_spaced(),
         }
     }
 
