@@ -20,7 +20,7 @@ pub struct HoldCancel {
     pub motion: Option<Motion>,
 }
 
-/// What a hold cancel says about the [`Floor`].
+/// A request for the [`Floor`], or its handover. A hold cancel carries it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Motion {
     /// The sender asks for it. On the wire the holder is 0.
