@@ -74,8 +74,7 @@ impl Context {
 
     /// Returns the time without a token after which it is declared lost.
     pub(super) fn loss(&self) -> Duration {
-        // The token waits for a processor at many of its hops.
-        let queued = self.overload() * self.size() * 2;
+        let queued = self.overloaded_rotation();
         let loss = self.timing.loss(self.pace.longest()).max(queued);
         self.doubled(loss).min(self.timing.token)
     }
@@ -108,7 +107,7 @@ impl Context {
     /// Returns the time for answers to JOINs, given the time on a small, fast and quiet ring.
     fn stretched(&self, wait: Duration) -> Duration {
         // Three JOINs fit in, however far overload has spaced them.
-        let wait = (wait * self.size()).max(self.overload() * 6);
+        let wait = (wait * self.size()).max(self.overloaded_join() * 3);
         self.doubled(wait.max(self.pace.delay(self.now) * 4))
     }
 

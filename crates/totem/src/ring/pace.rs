@@ -95,7 +95,7 @@ impl Pace {
 
     /// Returns the same as `delay`, without single pauses of this process.
     pub(super) fn usual_delay(&self, now: Instant) -> Duration {
-        self.transit.get(now) + self.usual_lateness.get(now)
+        self.transit.get(now) + self.usual_lateness(now)
     }
 
     /// Records that the token of a ring, last seen at `last`, was declared lost.

@@ -34,9 +34,19 @@ impl Context {
     }
 
     /// Returns how late this process usually runs, if the ring is large. There the nodes' own datagrams may be the cause.
-    pub(super) fn overload(&self) -> Duration {
+    fn overload(&self) -> Duration {
         let lateness = self.is_large().then(|| self.pace.usual_lateness(self.now));
         lateness.unwrap_or_default()
+    }
+
+    /// Returns the least time between two JOINs that overload allows.
+    pub(super) fn overloaded_join(&self) -> Duration {
+        self.overload() * 2
+    }
+
+    /// Returns how long overload may hold up the token, which waits for a processor at many of its hops.
+    pub(super) fn overloaded_rotation(&self) -> Duration {
+        self.overload() * self.size() * 2
     }
 
     /// Returns the time after which a JOIN is repeated.
@@ -45,7 +55,7 @@ impl Context {
         if !self.is_large() {
             return join;
         }
-        let spaced = (join * self.size()).max(self.overload() * 2);
+        let spaced = (join * self.size()).max(self.overloaded_join());
         spaced.min(self.timing.consensus / REPEATS_MIN).max(join)
     }
 
