@@ -1,13 +1,11 @@
 //! `ringwright bench distance`: how long a message and a write take as hosts move apart.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
 use ringwright_term::{Failure, Outcome};
-use ringwright_trace::html;
 
-use super::figures::{Figures, Unit};
+use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
 use super::store::{Client, DIRECTORY, PORT};
 use crate::bench::hosts::{self, Program, address};
@@ -40,17 +38,13 @@ pub(crate) struct Distance {
     /// Round trips between any two hosts, ms, up to 200
     #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "0,10,40", value_parser = clap::value_parser!(u32).range(..=200))]
     round_trips: Vec<u32>,
-    /// Write all figures to a JSON file
-    #[arg(long, value_name = "FILE")]
-    json: Option<PathBuf>,
-    /// Write a chart over the round trip to an SVG file
-    #[arg(long, value_name = "FILE")]
-    svg: Option<PathBuf>,
+    #[command(flatten)]
+    files: Files,
 }
 
 impl Distance {
     pub(crate) fn run(self) -> Outcome {
-        html::try_open(self.json.iter().chain(&self.svg))?;
+        self.files.try_open()?;
         let bench = Bench::new(self.nodes.len() * self.round_trips.len())?;
         let mut figures = Figures::over("round trip, ms");
         for &nodes in &self.nodes {
@@ -71,7 +65,7 @@ impl Distance {
         let subtitle =
             "medians, of all hosts for writes; network namespaces of one machine, and its disk";
         let titles = ("Messages and writes over distance", subtitle.into());
-        figures.show(titles, self.json.as_deref(), self.svg.as_deref())?;
+        figures.show(titles, &self.files)?;
         Ok(ExitCode::SUCCESS)
     }
 }

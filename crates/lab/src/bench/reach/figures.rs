@@ -1,8 +1,9 @@
 //! Figures of several programs over one variable, as a table, a chart and JSON.
 
 use std::io::Write;
-use std::path::Path;
+use std::path::PathBuf;
 
+use clap::Args;
 use ringwright_term::Failure;
 use ringwright_trace::html;
 use serde::Serialize;
@@ -35,6 +36,24 @@ pub(super) struct Figures {
     /// The name of the variable.
     variable: &'static str,
     all: Vec<Figure>,
+}
+
+/// The files that the figures go to.
+#[derive(Debug, Args)]
+pub(super) struct Files {
+    /// Write all figures to a JSON file
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write a chart to an SVG file
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
+}
+
+impl Files {
+    /// Fails before a long measurement if a file can't be written.
+    pub(super) fn try_open(&self) -> Result<(), Failure> {
+        html::try_open(self.json.iter().chain(&self.svg))
+    }
 }
 
 /// Returns the items without repetitions, in the order in which they first occur.
@@ -94,8 +113,7 @@ impl Figures {
     pub(super) fn show(
         &self,
         (title, subtitle): (&str, String),
-        json: Option<&Path>,
-        svg: Option<&Path>,
+        files: &Files,
     ) -> Result<(), Failure> {
         let programs = self.programs();
         let head = [String::new(), self.variable.into()].into_iter();
@@ -120,11 +138,11 @@ impl Figures {
         let mut out = anstream::stdout().lock();
         table.print(&mut out)?;
         out.flush()?;
-        if let Some(path) = json {
+        if let Some(path) = &files.json {
             let text = serde_json::to_string_pretty(&self.all).map_err(Failure::new)?;
             html::write(path, &text)?;
         }
-        if let Some(path) = svg {
+        if let Some(path) = &files.svg {
             html::write(path, &chart::svg(&self.chart(title, subtitle)))?;
         }
         Ok(())

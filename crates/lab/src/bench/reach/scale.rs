@@ -1,14 +1,12 @@
 //! `ringwright bench scale`: what a change, an idle ring and a lone message cost as a cluster grows.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
 use nix::sys::signal::Signal;
 use ringwright_term::{Failure, Outcome};
-use ringwright_trace::html;
 
-use super::figures::{Figures, Unit};
+use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
 use crate::bench::hosts::{self, Program};
 
@@ -45,17 +43,13 @@ pub(crate) struct Scale {
     /// Also restart all daemons in turn, while each node is in two groups that exchange state at every change, as in Proxmox VE
     #[arg(long)]
     rolling: bool,
-    /// Write all figures to a JSON file
-    #[arg(long, value_name = "FILE")]
-    json: Option<PathBuf>,
-    /// Write a chart over the number of nodes to an SVG file
-    #[arg(long, value_name = "FILE")]
-    svg: Option<PathBuf>,
+    #[command(flatten)]
+    files: Files,
 }
 
 impl Scale {
     pub(crate) fn run(self) -> Outcome {
-        html::try_open(self.json.iter().chain(&self.svg))?;
+        self.files.try_open()?;
         let has_corosync =
             |nodes: u32| nodes <= self.corosync_max && hosts::is_installed("corosync");
         let steps = self
@@ -83,7 +77,7 @@ impl Scale {
         let subtitle =
             "encrypted knet, default timers, network namespaces of one machine; ringwright is fast";
         let titles = ("Large rings of real daemons", subtitle.into());
-        figures.show(titles, self.json.as_deref(), self.svg.as_deref())?;
+        figures.show(titles, &self.files)?;
         Ok(ExitCode::SUCCESS)
     }
 }
