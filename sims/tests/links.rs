@@ -68,6 +68,28 @@ fn a_knet_ring_forms_once_links_are_up() {
     }
 }
 
+/// The simulator skips idle time, but none in which a timer runs.
+#[test]
+fn a_healed_cluster_merges_however_long_its_timers_are() {
+    let link = |key: &str| format!("  interface {{\n    linknumber: 0\n{key}  }}\n");
+    for totem in [
+        "  token: 120000\n".to_owned(),
+        "  merge: 45000\n".to_owned(),
+        link("    knet_ping_interval: 40000\n    knet_ping_timeout: 90000\n"),
+        link(
+            "    knet_ping_interval: 2000\n    knet_ping_timeout: 4000\n    knet_pong_count: 30\n",
+        ),
+    ] {
+        for implementation in [COROSYNC, RINGWRIGHT] {
+            let script = "600s cut 3 <> 1,2; 2400s heal";
+            let run = run(&conf(&["10.0.0"], &totem), implementation, script, 3600);
+            assert!(rings(&run, 3, 2400) > 0, "{implementation}: {totem}");
+            let outcome = run.outcome.to_string();
+            assert_eq!(outcome, TOGETHER, "{implementation}: {totem}");
+        }
+    }
+}
+
 #[test]
 fn a_ring_survives_the_loss_of_a_link() {
     for implementation in [COROSYNC, RINGWRIGHT] {

@@ -83,6 +83,7 @@ impl Step {
             .with_resources(self.manager_settings(id))
             .with_reservation(implementation == Implementation::Ringwright);
         let now = self.host(id).clock.local(now);
+        self.note_timers(&config, knet.as_ref());
         let links = match knet.map(|knet| Links::new(now, &config, &knet, implementation)) {
             Some(None) => return self.end(id, RecordKind::Ended(Exit::Status(8))),
             links => links.flatten(),

@@ -2,15 +2,17 @@
 
 use std::time::Duration;
 
-use ringwright_node::Instant;
+use ringwright_config as conf;
 use ringwright_node::ring::PhaseName;
+use ringwright_node::{Config, Instant};
 
 use super::Step;
 use super::host::Host;
 
 /// Time without events after which idle time is skipped, if all running nodes are in one settled ring.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
-/// The same for other clusters, such as those on knet, whose links have their own timers. No timer is longer.
+/// The same for other clusters, such as those on knet, whose links have their own timers. No built-in timer is longer; the files may
+/// set longer ones.
 const IDLE_AFTER: Duration = Duration::from_secs(20);
 /// Only multiples of this are skipped, so that the next event finds the token at any node, and a caller that polls every few
 /// milliseconds misses nothing.
@@ -29,6 +31,19 @@ pub(super) struct LastChange {
 }
 
 impl Step {
+    /// Records the timers of a daemon's file. No time is skipped while one of them may still change something.
+    pub(super) fn note_timers(&mut self, config: &Config, knet: Option<&conf::Knet>) {
+        let timing = config.timing();
+        // A link goes down, and then comes up again.
+        let change = |link: &conf::Link| {
+            link.ping_timeout + link.ping_interval * (u32::from(link.pong_count) + 1)
+        };
+        let links = knet.iter().flat_map(|knet| &knet.links).map(change);
+        let ring = timing.token().max(timing.merge()).max(timing.downcheck());
+        let longest = ring + links.max().unwrap_or_default();
+        self.longest_timer = self.longest_timer.max(longest);
+    }
+
     /// Skips most of the time until `limit` if only the position of an idle token would change by then. The nodes don't notice the
     /// skipped time.
     pub(super) fn skip_idle(&mut self, limit: Instant) {
@@ -67,7 +82,7 @@ impl Step {
             && self.hosts.values().all(is_host_idle)
             // A ring that has lost its token at a dead interface looks idle until its timeout.
             && self.hosts.iter().all(|(id, host)| host.is_off() || self.network.is_usable(*id) || is_alone(host))
-            && (self.now.since(self.last_change.at) >= IDLE_AFTER || self.is_in_settled_ring())
+            && (self.now.since(self.last_change.at) >= IDLE_AFTER.max(self.longest_timer) || self.is_in_settled_ring())
             // With `last_man_standing`, members lower the expected votes after a configured time.
             && !self.settings.ids().iter().any(|node| self.settings.quorum_of(*node).last_man_standing != 0)
     }

@@ -198,6 +198,7 @@ impl Step {
         knet: Option<&conf::Knet>,
     ) {
         let now = self.host(id).clock.local(self.now);
+        self.note_timers(config, knet);
         if let (Some(links), Some(knet)) = (self.host(id).links(), knet) {
             links.reconfigure(now, config, knet);
         }

@@ -15,6 +15,7 @@ mod resources;
 mod watchdog;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
@@ -59,6 +60,8 @@ pub struct Step {
     triggers: Vec<(NodeId, PhaseName, Verb)>,
     steps_at_once: u32,
     last_change: LastChange,
+    /// The longest time in which the timers of any file so far bring about a change.
+    longest_timer: Duration,
 }
 
 impl World for Step {
@@ -98,6 +101,7 @@ impl World for Step {
             triggers: Vec::new(),
             steps_at_once: 0,
             last_change: LastChange::default(),
+            longest_timer: Duration::ZERO,
         }
     }
 
