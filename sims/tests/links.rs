@@ -109,6 +109,18 @@ fn links_in_one_network_fail_together() {
     }
 }
 
+/// The short last fragment of each retransmission arrives at once, and waits for the others.
+#[test]
+fn a_message_arrives_although_its_long_fragments_are_late() {
+    for delay in ["1ms", "10ms"] {
+        let script = format!(
+            "5s join 3:1 g; 6s link 3 <> 1,2 delay={delay} late=1s late-len=400; 6500ms send 3:1 g 3000; 7s send 3:1 g 3000"
+        );
+        let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &script, 20);
+        assert_eq!(rings(&run, 1, 5), 0, "{delay}");
+    }
+}
+
 #[test]
 fn a_broken_path_makes_corosync_form_ring_after_ring() {
     let cut = "20s cut 1 <> 2";

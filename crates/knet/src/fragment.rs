@@ -1,4 +1,8 @@
 //! Reassembly of fragmented messages.
+//!
+//! Some fragments may be much later than others, as behind a scanner that holds up long packets, or on the slower of two links. The ring
+//! resends the message meanwhile, and each copy takes a place here. If the oldest always gave way, none would ever be completed. So
+//! every fourth message is kept four times as long, every sixteenth sixteen times, and so on: whatever the delay, some outlast it.
 
 use alloc::vec::Vec;
 
@@ -8,12 +12,18 @@ use crate::packet::Data;
 /// Maximum number of partly received messages for each node.
 const UNFINISHED_MAX: usize = 32;
 
+/// If places are short, most messages give way when this many others have begun.
+const PATIENCE: u64 = 8;
+
+/// The patience is multiplied by four at most this often. Older messages expire with their sequence number.
+const LEVELS_MAX: u32 = 4;
+
 /// A partly received message. All fragments but the last have the same length, which gives each its offset.
 #[derive(Debug)]
 struct Unfinished {
     seq: u16,
-    /// Grows with each fragment of any message; the lowest is dropped first.
-    touched: u64,
+    /// The count of begun messages until which it should stay; the lowest is dropped first.
+    until: u64,
     fragments: u8,
     missing: u8,
     arrived: [u64; 4],
@@ -29,7 +39,8 @@ struct Unfinished {
 #[derive(Debug, Default)]
 pub(crate) struct Reassembly {
     unfinished: Vec<Unfinished>,
-    touches: u64,
+    /// The number of messages begun so far.
+    begun: u64,
 }
 
 /// Result of adding a fragment.
@@ -54,17 +65,14 @@ impl Reassembly {
         self.unfinished.retain(|message| keep(message.seq));
     }
 
-    /// Adds a fragment. If there are too many messages, drops the one that has waited longest.
+    /// Adds a fragment. If there are too many messages, drops the one that is most overdue.
     pub(crate) fn add(&mut self, data: &Data<'_>) -> Progress {
-        self.touches += 1;
         let found = self
             .unfinished
             .iter()
             .position(|message| message.seq == data.seq);
         let index = found.unwrap_or_else(|| self.begin(data));
-        let message = &mut self.unfinished[index];
-        message.touched = self.touches;
-        match message.add(data) {
+        match self.unfinished[index].add(data) {
             None => Progress::Contradiction,
             Some(false) => Progress::Missing,
             Some(true) => {
@@ -78,13 +86,15 @@ impl Reassembly {
     fn begin(&mut self, data: &Data<'_>) -> usize {
         if self.unfinished.len() == UNFINISHED_MAX {
             let waiting = self.unfinished.iter().enumerate();
-            let oldest = waiting.min_by_key(|(_, message)| message.touched);
-            let (oldest, _) = oldest.expect("the list is full");
-            self.unfinished.swap_remove(oldest);
+            let overdue = waiting.min_by_key(|(_, message)| message.until);
+            let (overdue, _) = overdue.expect("the list is full");
+            self.unfinished.swap_remove(overdue);
         }
+        self.begun += 1;
+        let level = (self.begun.trailing_zeros() / 2).min(LEVELS_MAX);
         self.unfinished.push(Unfinished {
             seq: data.seq,
-            touched: 0,
+            until: self.begun + PATIENCE * 4_u64.pow(level),
             fragments: data.fragments,
             missing: data.fragments,
             arrived: [0; 4],
@@ -205,5 +215,24 @@ mod tests {
             reassembly.add(&fragment(seq, 2, 1, b"a"));
         }
         assert!(!reassembly.has(1) && reassembly.has(2) && reassembly.has(33));
+    }
+
+    #[test]
+    fn some_messages_are_completed_however_many_begin_meanwhile() {
+        for delay in [1, 8, 31, 32, 100, 400, 1000] {
+            let mut reassembly = Reassembly::default();
+            let mut completed = 0;
+            for seq in 1..=4 * delay {
+                reassembly.add(&fragment(seq, 2, 2, b"b"));
+                let late = seq.saturating_sub(delay);
+                if reassembly.has(late) {
+                    let progress = reassembly.add(&fragment(late, 2, 1, b"a"));
+                    assert_eq!(progress, Progress::Complete(b"ab".to_vec()));
+                    completed += 1;
+                }
+            }
+            let least = if delay < 32 { 3 * delay } else { 24 };
+            assert!(completed >= least, "{completed} at {delay}");
+        }
     }
 }
