@@ -3,6 +3,7 @@
 use std::fmt::{self, Write as _};
 use std::fs::{self, File};
 use std::net::Ipv4Addr;
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +13,7 @@ use nix::unistd::Pid;
 use ringwright_term::Failure;
 use serde::Serialize;
 use tempfile::TempDir;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// Directories of a host, and where they are mounted on it.
 const MOUNTS: [(&str, &str); 4] = [
@@ -323,7 +325,9 @@ pub(super) fn address(node: u32) -> Ipv4Addr {
 }
 
 fn ip(args: &[&str]) -> Result<(), Failure> {
-    let output = Command::new("ip").args(args).stdin(Stdio::null()).output();
+    let mut ip = Command::new("ip");
+    // In a group of its own, a second Ctrl-C doesn't keep it from removing a host.
+    let output = ip.args(args).stdin(Stdio::null()).process_group(0).output();
     let output = output.map_err(|error| Failure::new(format!("ip: {error}")))?;
     if output.status.success() {
         return Ok(());
@@ -372,7 +376,7 @@ fn is_file(path: &Path) -> bool {
     path.is_file()
 }
 
-/// Returns a flag that Ctrl-C sets, so that the hosts are removed before the command exits.
+/// Returns a flag that Ctrl-C, `kill` and the loss of the terminal set, so that the hosts are removed before the command exits.
 pub(super) fn stop_on_interrupt() -> &'static AtomicBool {
     static STOP: AtomicBool = AtomicBool::new(false);
     std::thread::spawn(|| {
@@ -381,9 +385,20 @@ pub(super) fn stop_on_interrupt() -> &'static AtomicBool {
             .build();
         // Without a runtime, Ctrl-C terminates the command as usual.
         if let Ok(runtime) = runtime {
-            let signal = runtime.block_on(tokio::signal::ctrl_c());
-            STOP.store(signal.is_ok(), Ordering::Relaxed);
+            STOP.store(runtime.block_on(interruption()).is_ok(), Ordering::Relaxed);
         }
     });
     &STOP
+}
+
+async fn interruption() -> std::io::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::select! {
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = hangup.recv() => {}
+    }
+    Ok(())
 }

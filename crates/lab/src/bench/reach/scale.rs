@@ -37,7 +37,7 @@ pub(crate) struct Scale {
     /// The most nodes for corosync, which needs a minute for each fault among 32
     #[arg(long, value_name = "N", default_value = "32")]
     corosync_max: u32,
-    /// Seconds with five messages a second, in which new rings are counted
+    /// Seconds with five messages a second, in which new rings are counted; at least 1
     #[arg(long, value_name = "SECONDS", default_value_t = SECONDS, value_parser = clap::value_parser!(u32).range(1..))]
     steady: u32,
     /// Also restart all daemons in turn, while each node is in two groups that exchange state at every change, as in Proxmox VE
