@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright_sims::script::Link;
-use ringwright_sims::{Cluster, Settings};
+use ringwright_sims::{Cluster, Rng, Settings};
 use ringwright_totem::wire::Kind;
 
 use crate::links::conf_for;
@@ -18,6 +18,80 @@ fn idle(settings: Settings) -> Cluster {
 
 fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
     (1..=nodes).filter(|node| !lost.contains(node)).collect()
+}
+
+/// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their deadlines differ widely.
+fn uneven(totem: &str, seed: u64) -> Cluster {
+    let mut c = idle(settings(&conf_for(20, &["10.0.0"], totem), &[], seed));
+    let (mut rng, all) = (Rng::new(seed), without(20, &[]));
+    let longest = Duration::from_millis(1500);
+    for _ in 0..10 {
+        c.pause(*rng.pick(&all), rng.duration(longest))
+            .pass(longest);
+    }
+    let lossy = Link {
+        loss: 50,
+        jitter: Duration::from_millis(10),
+        ..Link::default()
+    };
+    c.link(&all, &all, lossy).pass(Duration::from_secs(2));
+    c
+}
+
+/// Asserts that all rings of the nodes that weren't `lost` have had all of them, since they had all 20.
+fn assert_together(c: &Cluster, lost: &[u32], seed: u64) {
+    let healthy = without(20, lost);
+    for &node in &healthy {
+        let rings = c.rings(node);
+        for ring in rings.iter().skip_while(|ring| ring.members.len() < 20) {
+            let members = ring.members.iter().filter(|it| healthy.contains(&it.0));
+            assert_eq!(members.count(), healthy.len(), "seed {seed}: {ring:?}");
+        }
+    }
+}
+
+const UDPU: &str = "  transport: udpu\n  secauth: off\n";
+
+/// The later hosts have answered pings and JOINs, and may have agreed. Node 1 is the representative.
+#[test]
+fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
+    for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
+        for gap in [100, 200, 250] {
+            let mut c = idle(settings(&conf_for(nodes, &["10.0.0"], UDPU), &[], gap + 1));
+            c.pass(Duration::from_millis(gap % 170));
+            for &node in lost {
+                c.isolate(&[node]).pass(Duration::from_millis(gap));
+            }
+            let took = c.until_ring_of(&without(nodes, lost));
+            assert!(took < Duration::from_secs(5), "{lost:?}, {gap}: {took:?}");
+        }
+    }
+}
+
+/// It agrees with all, and then swallows the commit token. The nodes before it are silent meanwhile.
+#[test]
+fn a_deaf_member_gets_no_healthy_one_excluded() {
+    for (deaf, seed) in [(3, 1), (7, 2), (15, 3)] {
+        let mut c = uneven("", seed);
+        let healthy = without(20, &[deaf]);
+        c.cut_one_way(&healthy, &[deaf]).until_ring_of(&healthy);
+        assert_together(&c, &[deaf], seed);
+    }
+}
+
+/// The members reinstate them at very different times.
+#[test]
+fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
+    let lost = [3, 4, 5, 6, 7];
+    for seed in 4..8 {
+        let mut c = uneven(UDPU, seed);
+        for node in lost {
+            c.isolate(&[node]).pass(Duration::from_millis(100 * seed));
+        }
+        let took = c.pass(Duration::from_secs(5)).heal().until_one_ring();
+        assert!(took < Duration::from_secs(15), "seed {seed}: {took:?}");
+        assert_together(&c, &lost, seed);
+    }
 }
 
 #[test]

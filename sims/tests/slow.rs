@@ -147,21 +147,21 @@ fn a_busy_machine_loses_only_the_killed_node() {
     }
 }
 
-/// The late member hears one node before the others, and gives up on them.
+/// The late member hears one node before the others, and gives up on them. Or it replies to an accusation that has long been taken
+/// back, by a node that is silent by now, as it waits for its commit token.
 #[test]
 fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
-    let mut c = idle(settings(&conf(5, "transport: udpu"), &[], 1));
-    let rings = c.rings(1).len();
-    for _ in 0..5 {
-        c.link(&[1, 2], &[3], distant(ms(600))).pass(ms(1500));
-        c.heal().until_one_ring();
-        c.pass(Duration::from_mins(3));
+    for seed in 1..=12 {
+        let mut c = idle(settings(&conf(5, "transport: udpu"), &[], seed));
+        let rings = c.rings(1).len();
+        for _ in 0..5 {
+            c.link(&[1, 2], &[3], distant(ms(600))).pass(ms(1500));
+            c.heal().until_one_ring();
+            c.pass(Duration::from_mins(3));
+        }
+        let has_healthy =
+            |members: &[NodeId]| [1, 2, 4, 5].iter().all(|it| members.contains(&NodeId(*it)));
+        let rings = &c.rings(1)[rings..];
+        assert!(rings.iter().all(|it| has_healthy(&it.members)), "{seed}");
     }
-    let has_healthy =
-        |members: &[NodeId]| [1, 2, 4, 5].iter().all(|it| members.contains(&NodeId(*it)));
-    assert!(
-        c.rings(1)[rings..]
-            .iter()
-            .all(|it| has_healthy(&it.members))
-    );
 }

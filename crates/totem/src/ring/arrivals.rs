@@ -3,7 +3,7 @@
 //! A member that was away hears the others again one by one, and may declare those failed that it doesn't hear yet. If it and such
 //! a member can't be on one ring, the one that was there all along stays.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
 use crate::{Instant, NodeId};
@@ -13,6 +13,9 @@ use crate::{Instant, NodeId};
 pub(super) struct Arrivals {
     /// The times of each node's first and last JOIN.
     joins: BTreeMap<NodeId, (Instant, Instant)>,
+    /// When each node's host last answered a ping, and the pings since then or since its last JOIN.
+    hosts: BTreeMap<NodeId, Instant>,
+    unanswered: BTreeMap<NodeId, u32>,
     /// When a link to each node last came up.
     links: BTreeMap<NodeId, Instant>,
     /// When each node was first declared failed on a fast ring.
@@ -22,6 +25,29 @@ pub(super) struct Arrivals {
 impl Arrivals {
     pub(super) fn on_join(&mut self, node: NodeId, now: Instant) {
         self.joins.entry(node).or_insert((now, now)).1 = now;
+        self.unanswered.remove(&node);
+    }
+
+    /// Records a ping to a node's host. Returns how many were unanswered before it.
+    pub(super) fn on_ping(&mut self, node: NodeId) -> u32 {
+        let count = self.unanswered.entry(node).or_default();
+        core::mem::replace(count, count.saturating_add(1))
+    }
+
+    /// Records that a host has answered such a ping.
+    pub(super) fn on_host(&mut self, node: NodeId, now: Instant) {
+        if self.unanswered.remove(&node).is_some() {
+            self.hosts.insert(node, now);
+        }
+    }
+
+    pub(super) fn forget_pings(&mut self) {
+        self.unanswered.clear();
+    }
+
+    /// Returns when a node or its host last answered.
+    pub(super) fn last_sign(&self, node: NodeId) -> Option<Instant> {
+        self.last(node).max(self.hosts.get(&node).copied())
     }
 
     pub(super) fn on_link(&mut self, node: NodeId, now: Instant) {
@@ -31,6 +57,11 @@ impl Arrivals {
     /// Records that a member has declared a node failed, and returns when one first did.
     pub(super) fn accuse(&mut self, node: NodeId, now: Instant) -> Instant {
         *self.accused.entry(node).or_insert(now)
+    }
+
+    /// These nodes are reinstated, so those who still accuse them get their time again.
+    pub(super) fn acquit(&mut self, nodes: &BTreeSet<NodeId>) {
+        self.accused.retain(|node, _| !nodes.contains(node));
     }
 
     pub(super) fn accused(&self, node: NodeId) -> Option<Instant> {

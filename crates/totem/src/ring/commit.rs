@@ -120,7 +120,8 @@ impl Commit {
         let refuses = cx.configured.suspect_timeout().is_some()
             && self.members.contains(&join.system_from)
             && (!cx.lists.cover(&join.proc_list, &[]) || self.is_accused(cx, join));
-        let news = (gathers_again || refuses) && gather::learn(cx, join);
+        let news = (gathers_again || refuses)
+            && gather::learn(cx, join, &self.members.iter().copied().collect());
         (gathers_again || news)
             .then(|| Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit)))
     }

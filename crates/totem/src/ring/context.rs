@@ -100,8 +100,9 @@ pub(super) struct Context {
     pub(super) visits: Option<Visits>,
     /// A time, and the last message of the installed ring delivered by then; see [`Visits::spread`].
     spreading: Option<(Instant, Seq)>,
-    /// When this node last sent a JOIN.
+    /// When this node last sent a JOIN to all, and its last JOIN to anybody.
     pub(super) last_join: Instant,
+    pub(super) join_sent: Bytes,
     /// Number of messages multicast since startup.
     sent: i32,
     /// Last expiry of the pause timer, and whether it was too late.
@@ -170,6 +171,7 @@ impl Context {
             visits: None,
             spreading: None,
             last_join: now,
+            join_sent: Bytes::new(),
             sent: 0,
             running: now,
             paused: false,
@@ -414,7 +416,8 @@ impl Context {
             proc_list: proc.to_vec(),
             failed_list: failed.to_vec(),
         };
-        self.send(to, join.encode());
+        self.join_sent = join.encode();
+        self.send(to, self.join_sent.clone());
     }
 
     pub(super) fn send_current_join(&mut self, to: Target) {

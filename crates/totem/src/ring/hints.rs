@@ -23,12 +23,18 @@ impl Ring {
             }
             LinkHint::Restarted(node) => self.on_restarted(node),
             LinkHint::LinkDown if detection.unplugged => self.on_unplugged(),
-            LinkHint::HostUp(node) => self.cx.pings.on_answer(node, now),
+            LinkHint::HostUp(node) => {
+                self.cx.pings.on_answer(node, now);
+                self.cx.arrivals.on_host(node, now);
+            }
             LinkHint::ProcessUp(node) => {
                 self.cx.outsiders.on_message(node, now);
                 self.cx.arrivals.on_link(node, now);
             }
-            LinkHint::Relayed(node) => self.cx.pings.on_alive(node, now),
+            LinkHint::Relayed(node) => {
+                self.cx.pings.on_alive(node, now);
+                self.cx.arrivals.on_host(node, now);
+            }
             LinkHint::PortUnreachable(_) | LinkHint::ProcessGone(_) | LinkHint::LinkDown => {}
         }
         self.process_loopback(source);
@@ -101,6 +107,16 @@ impl Ring {
             self.cx.lose_token();
             self.gather(GatherReason::Unreachable(first));
         }
+    }
+
+    /// Repeats the JOIN, and asks after those that don't answer it.
+    pub(super) fn on_join_timer(&mut self) {
+        let Phase::Gather(phase) = &mut self.phase else {
+            return self.cx.repeat_join(false);
+        };
+        let agreed = phase.is_unanimous(&self.cx);
+        self.cx.repeat_join(agreed);
+        phase.inquire(&mut self.cx);
     }
 
     fn on_unplugged(&mut self) {

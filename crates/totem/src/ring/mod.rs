@@ -24,6 +24,7 @@ mod evidence;
 mod flow;
 mod gather;
 mod hints;
+mod inquiry;
 mod judgement;
 #[doc(hidden)]
 pub mod keys;
@@ -548,6 +549,9 @@ impl Ring {
     }
 
     fn on_hold_cancel(&mut self, cancel: HoldCancel) {
+        if matches!(self.phase, Phase::Gather(_) | Phase::Commit(_)) {
+            self.cx.answer_call(cancel.header.node);
+        }
         if cancel.ring_id != self.cx.ring_id {
             return;
         }
@@ -616,10 +620,7 @@ impl Ring {
             Timer::Pause => self.cx.on_pause_timer(),
             Timer::Ping => self.on_ping_timer(),
             Timer::DelayedJoin => self.cx.send_current_join(Target::All),
-            Timer::Join => {
-                let agreed = matches!(&self.phase, Phase::Gather(it) if it.is_unanimous(&self.cx));
-                self.cx.repeat_join(agreed);
-            }
+            Timer::Join => self.on_join_timer(),
             Timer::Consensus => {
                 if let Phase::Gather(phase) = &mut self.phase {
                     let next = phase.on_consensus_timeout(&mut self.cx);

@@ -26,7 +26,7 @@ const MEMBERS_MAX: usize = 32;
 const SUCCESSORS: usize = 3;
 
 impl Context {
-    fn pings_members(&self, count: usize) -> bool {
+    pub(super) fn pings_members(&self, count: usize) -> bool {
         !self.timing.detection.unreachable.is_zero() && count >= 3
     }
 
@@ -50,16 +50,6 @@ impl Context {
             others
         };
         self.pings.on_ring(&pinged, watched, joined);
-    }
-
-    /// Returns from when a member counts as silent in a ring where few nodes ping it: when the token would have been lost, or as long
-    /// after its last JOIN. Without this, a second failure that this node doesn't watch would take `consensus`.
-    pub(super) fn unwatched_lost(&self, node: NodeId) -> Option<Instant> {
-        let members = &self.installed.members;
-        let applies = members.len() > MEMBERS_MAX && members.binary_search(&node).is_ok();
-        let visit = self.visits.filter(|_| applies)?.accepted;
-        let last = self.arrivals.last(node).map_or(visit, |at| at.max(visit));
-        Some(last + self.timing.rest() + self.loss())
     }
 
     /// The token was here: only trials are needed until it is overdue again, `rest` and some time from now.

@@ -136,6 +136,12 @@ impl Pings {
         self.hosts.values().any(|host| host.trust != Trust::None)
     }
 
+    /// Returns true if a host is known to answer pings, or, if it isn't tried, any other is.
+    pub(super) fn may_judge(&self, node: NodeId) -> bool {
+        let host = self.hosts.get(&node);
+        host.map_or_else(|| self.are_useful(), |host| host.trust != Trust::None)
+    }
+
     /// Returns true if no first trial is under way.
     pub(super) fn are_settled(&self) -> bool {
         let is_known = |host: &Host| host.trust != Trust::None || host.failed_bursts > 0;

@@ -207,7 +207,7 @@ impl Recovery {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);
-            gather::learn(cx, join);
+            gather::learn(cx, join, &[].into());
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInRecovery))
         })
     }

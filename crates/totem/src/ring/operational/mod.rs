@@ -258,7 +258,7 @@ impl Operational {
         } else if self.puts_off(cx, from) {
             return None;
         }
-        let reason = if gather::learn(cx, join) {
+        let reason = if gather::learn(cx, join, &[].into()) {
             GatherReason::Join
         } else {
             GatherReason::JoinWhileOperational

@@ -1,5 +1,7 @@
 //! Gather phase: finds members until all of them agree.
 
+mod accusations;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,15 +11,15 @@ use super::commit::Commit;
 use super::context::Context;
 use super::event::{Event, GatherReason};
 use super::sequence::LEAP_MAX;
+use super::suspicion::Reason;
 use super::timers::Timer;
 use crate::wire::{self, CommitEntry, Header, Join};
 use crate::{Instant, NodeId, RingId};
+pub(super) use accusations::learn;
+use accusations::{is_current, outranks};
 
 /// Maximum number of consecutive reinstatements before the consensus timeout has to decide.
 const REINSTATEMENTS_MAX: u32 = 16;
-
-/// The number of chances to reinstate a member that a node gets before others decide; see [`culprit`].
-const QUEUED_REINSTATEMENTS: u32 = 4;
 
 /// A node that misses most candidates waits this many times as long for them: the fault is more likely its own. Source: Dadgar,
 /// Phillips and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection".
@@ -96,7 +98,9 @@ impl Gather {
             self.await_suspects(cx);
             return self.commit_if_agreed(cx);
         }
-        let news = learn(cx, join) | self.confirm_failed(cx, join) | self.settle_dispute(cx, join);
+        let news = learn(cx, join, &self.consensus)
+            | self.confirm_failed(cx, join)
+            | self.settle_dispute(cx, join);
         news.then(|| self.enter_again(cx, join))
     }
 
@@ -189,7 +193,7 @@ impl Gather {
         // corosync never reinstates nodes: once it has repeated its failed list, another reinstatement changes nothing.
         let is_useless = cx.reinstatements == REINSTATEMENTS_MAX
             || cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
-        if self.agreed(cx) || cx.failed_to_receive || is_useless {
+        if self.is_unanimous(cx) || cx.failed_to_receive || is_useless {
             cx.start(Timer::Reinstate, reinstate_after);
             return None;
         }
@@ -202,6 +206,7 @@ impl Gather {
             cx.fail(outvoted);
             return Some(Phase::Gather(Self::enter(cx, GatherReason::Join)));
         }
+        cx.arrivals.acquit(&back);
         cx.reinstated = back;
         cx.agreeing.clear();
         cx.reinstatements += 1;
@@ -277,6 +282,29 @@ impl Gather {
         self.await_suspects(cx);
     }
 
+    /// Asks after those that this node waits for: candidates that haven't agreed, or else the representative.
+    pub(super) fn inquire(&mut self, cx: &mut Context) {
+        let mut awaited: Vec<_> = cx.lists.candidates().collect();
+        if self.agreed(cx) {
+            awaited.truncate(1);
+        } else {
+            awaited.retain(|node| !self.consensus.contains(node));
+        }
+        awaited.retain(|&node| node != cx.me);
+        cx.call(awaited.iter().filter(|node| !self.heard.contains(node)));
+        if cx.may_be_cut_off() {
+            return cx.arrivals.forget_pings();
+        }
+        awaited.retain(|&node| cx.is_lost(node));
+        for node in &awaited {
+            cx.suspicions.add(*node, cx.now, Reason::Unreachable);
+            self.consensus.remove(node);
+        }
+        if !awaited.is_empty() {
+            self.await_suspects(cx);
+        }
+    }
+
     /// Handles the timeout for suspected nodes.
     pub(super) fn on_suspicion_timeout(&mut self, cx: &mut Context) -> Option<Phase> {
         if self.outsiders_due(cx).is_some_and(|at| at <= cx.now) {
@@ -332,7 +360,6 @@ impl Gather {
             let suspected = cx.suspicions.due(node, silence, &cx.timing);
             // An earlier attempt to include it has failed.
             let failed = cx.outsiders.contains(node);
-            let suspected = suspected.or_else(|| cx.unwatched_lost(node).map(|at| at + silence));
             suspected.or_else(|| failed.then_some(self.began + silence))
         };
         // Usually one of the first nodes is not suspected, and the others need not be checked.
@@ -361,7 +388,8 @@ impl Gather {
 
     /// Returns true if all candidates have agreed, and none has changed its mind since.
     pub(super) fn is_unanimous(&self, cx: &Context) -> bool {
-        let mut lists = self.failed_by.values();
+        let candidates = cx.lists.candidates();
+        let mut lists = candidates.filter_map(|node| self.failed_by.get(&node));
         self.agreed(cx) && lists.all(|failed| failed == cx.lists.failed())
     }
 
@@ -387,95 +415,6 @@ impl Gather {
         };
         Commit::enter(cx, token)
     }
-}
-
-/// Merges new information from a JOIN into our lists. Returns true if they changed.
-///
-/// Three deviations from corosync ensure that this terminates. Failed lists sent before the last ring are ignored, and so are
-/// those of nodes that were not on our ring; consensus decides. Just after we installed a ring or reinstated a node, until
-/// `ignore_failures_until`, all are ignored, since their senders may not know our current state yet. They repeat their JOIN
-/// if it still applies. A fourth protects healthy members; see [`outranks`] and [`culprit`].
-pub(super) fn learn(cx: &mut Context, join: &Join) -> bool {
-    let from = join.system_from;
-    let accused = join.failed_list.contains(&cx.me);
-    if cx.lists.cover(&join.proc_list, &join.failed_list) || cx.lists.is_failed(from) {
-        return false;
-    }
-    let mut news = false;
-    for &node in &join.proc_list {
-        news |= cx.lists.add_proc(node);
-        // A node that is only in the sender's nodelist can't be on a ring with this one.
-        if !cx.is_known(node) && cx.fail(node) {
-            cx.event(Event::Unlisted(node));
-            news = true;
-        }
-    }
-    if !is_current(cx, join) && !join.is_leave() {
-        return news;
-    }
-    if accused {
-        // If a node considers us failed, we consider it failed too.
-        news |= cx.fail(from);
-    } else if cx.installed.members.contains(&from) {
-        let disputed = |node: &&NodeId| **node != from && is_heard_member(cx, **node);
-        let count = join.failed_list.iter().filter(disputed).count();
-        for &node in &join.failed_list {
-            if !outranks(cx, node, from) {
-                news |= culprit(cx, node, from, count).is_some_and(|culprit| cx.fail(culprit));
-            }
-        }
-    }
-    if let (true, Some(&leaver)) = (join.is_leave(), join.failed_list.last()) {
-        cx.event(Event::Left(leaver));
-    }
-    news
-}
-
-/// Returns false if the failed list of this JOIN may be outdated.
-fn is_current(cx: &Context, join: &Join) -> bool {
-    // Sent before the ring that we shared, so it was delayed, usually while resolving a neighbour's address.
-    let is_old = cx.installed.members.contains(&join.system_from)
-        && join.ring_seq < cx.installed.ring_id.seq;
-    !is_old && cx.now >= cx.ignore_failures_until
-}
-
-/// Returns true if the word of `accuser` alone doesn't exclude `node`, a member that answered long before it.
-fn outranks(cx: &Context, node: NodeId, accuser: NodeId) -> bool {
-    // corosync has started in place of a process that was already given up. It replies in kind, and never takes that back.
-    let is_reply = cx.stances.is_corosync(accuser) && cx.arrivals.accused(accuser).is_some();
-    !cx.is_corosync()
-        && node != cx.me
-        && cx.installed.members.contains(&node)
-        && (is_reply || cx.arrivals.precedes(node, accuser, cx.usual_answer()))
-}
-
-/// Returns true if a member is still a candidate, and it or its host has just answered.
-fn is_heard_member(cx: &Context, node: NodeId) -> bool {
-    let heard = cx.arrivals.last(node).max(cx.pings.answered(node));
-    heard.is_some_and(|at| cx.now < at + cx.usual_answer() * 2)
-        && cx.installed.members.contains(&node)
-        && cx.lists.is_candidate(node)
-        && !cx.suspicions.is_refused(node)
-}
-
-/// Returns who has to go now that the member `accuser` has declared `node` failed, as one of `count` that this node hears; `None` for
-/// nobody yet.
-///
-/// A fast ring gives up on a node early, perhaps while its answer waits in a queue. So the accuser gets time to reinstate it. If it
-/// then still misses several members, the fault is its own. If it misses one, that goes: on a path that is broken in one direction,
-/// only the end that hears the other can tell when to call again.
-fn culprit(cx: &mut Context, node: NodeId, accuser: NodeId, count: usize) -> Option<NodeId> {
-    let is_disputed = node != accuser && !cx.mode.is_patient() && is_heard_member(cx, node);
-    let Some(wait) = cx.reinstate_after().filter(|_| is_disputed) else {
-        return Some(node);
-    };
-    let since = cx.arrivals.accuse(node, cx.now);
-    let mut grace = (cx.timing.consensus / 2).min(wait * QUEUED_REINSTATEMENTS);
-    if cx.arrivals.accused(accuser).is_some_and(|at| at < since) {
-        // It only replies in kind, so the first complaint is decided first.
-        grace += cx.usual_answer();
-    }
-    (cx.now >= since + grace).then_some(if count > 1 { accuser } else { node })
 }
 
 #[cfg(test)]

@@ -1,0 +1,69 @@
+//! A node that gathers asks after the candidates that it waits for, with each JOIN that it repeats.
+//!
+//! A live node may be silent here. It may have passed on a commit token, or repeat its JOIN less often than this node expects. So
+//! before its silence counts against it, it is called. And a host may be lost after it has answered, which only new pings reveal.
+
+use alloc::vec::Vec;
+
+use super::context::Context;
+use super::{Output, Target};
+use crate::NodeId;
+
+/// The most nodes that are called at a time. If many are missing, processors may be overloaded.
+const CALLS_MAX: usize = 8;
+
+/// Pings that a quiet candidate's host must leave unanswered, one with each JOIN.
+const UNANSWERED_MIN: u32 = 6;
+
+impl Context {
+    /// Asks the `unheard` for their JOIN, if silence is judged early. A call is a hold cancel, which corosync ignores while it gathers.
+    pub(super) fn call<'a>(&mut self, unheard: impl Iterator<Item = &'a NodeId>) {
+        if self.suspect_timeout().is_none() {
+            return;
+        }
+        let mut called: Vec<_> = unheard.copied().collect();
+        if called.len() > CALLS_MAX {
+            // Those that are really gone must not take all turns.
+            let first = self.next_random() % called.len() as u64;
+            called.rotate_left(usize::try_from(first).unwrap_or(0));
+            called.truncate(CALLS_MAX);
+        }
+        for node in called {
+            self.send_hold_cancel(Target::Node(node), None);
+        }
+    }
+
+    /// Answers a call with the last JOIN. A new one would tell from its ring sequence that this node has given up the commit token.
+    pub(super) fn answer_call(&mut self, from: NodeId) {
+        let is_meant =
+            from != self.me && self.lists.is_proc(from) && self.suspect_timeout().is_some();
+        if is_meant && !self.is_disk_stuck(self.timing.consensus) && !self.join_sent.is_empty() {
+            self.stats.memb_join_tx += 1;
+            self.unicast(from, self.join_sent.clone());
+        }
+    }
+
+    /// Returns true if no other node has just sent a JOIN. Unanswered pings mean nothing then.
+    pub(super) fn may_be_cut_off(&self) -> bool {
+        let others = self.lists.proc().iter().filter(|node| **node != self.me);
+        let latest = others.filter_map(|node| self.arrivals.last(*node)).max();
+        latest.is_none_or(|at| self.now >= at + self.usual_answer())
+    }
+
+    /// Pings the host of a candidate that this node waits for while it gathers, if that has gone quiet. Returns true once the node and
+    /// its host have been silent for as long as it takes to lose a token.
+    pub(super) fn is_lost(&mut self, node: NodeId) -> bool {
+        let is_member = self.installed.members.binary_search(&node).is_ok();
+        let visit = self.visits.filter(|_| is_member).map(|it| it.accepted);
+        let may_ask = self.pings_members(self.lists.proc().len()) && self.pings.may_judge(node);
+        let Some(last) = self.arrivals.last_sign(node).max(visit).filter(|_| may_ask) else {
+            return false;
+        };
+        if self.now < last + self.usual_answer() {
+            return false;
+        }
+        self.output(Output::Ping(node));
+        let unanswered = self.arrivals.on_ping(node);
+        unanswered >= UNANSWERED_MIN && self.now >= last + self.timing.rest() + self.loss()
+    }
+}
