@@ -3,6 +3,7 @@
 //! The behaviour of corosync was observed with corosync 3.1.7 and libknet 1.25.
 
 use std::collections::BTreeMap;
+use std::fmt::Write;
 use std::time::Duration;
 
 use ringwright_node::Instant;
@@ -113,10 +114,14 @@ fn links_in_one_network_fail_together() {
 #[test]
 fn a_message_arrives_although_its_long_fragments_are_late() {
     for delay in ["1ms", "10ms"] {
-        let script = format!(
-            "5s join 3:1 g; 6s link 3 <> 1,2 delay={delay} late=1s late-len=400; 6500ms send 3:1 g 3000; 7s send 3:1 g 3000"
-        );
-        let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &script, 20);
+        let mut script =
+            format!("5s join 3:1 g; 6s link 3 <> 1,2 delay={delay} late=1s late-len=400");
+        // The short messages keep the token moving.
+        for at in (6500..20_000).step_by(250) {
+            let len = if at <= 7000 { 3000 } else { 20 };
+            write!(script, "; {at}ms send 3:1 g {len}").unwrap();
+        }
+        let run = run(&conf(&["10.0.0"], ""), RINGWRIGHT, &script, 30);
         assert_eq!(rings(&run, 1, 5), 0, "{delay}");
     }
 }
