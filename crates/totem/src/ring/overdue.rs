@@ -9,7 +9,7 @@ use core::time::Duration;
 use super::context::Context;
 use super::timers::Timer;
 use super::{Output, Target};
-use crate::{Instant, NodeId};
+use crate::NodeId;
 
 /// The first time between two pings to a silent host. At 20 % loss in each direction, twenty unanswered pings to a host that is up
 /// happen once in 10⁸ times.

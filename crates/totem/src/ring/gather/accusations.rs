@@ -79,10 +79,8 @@ fn may_be_withdrawn(cx: &mut Context, join: &Join) -> bool {
 
 /// Returns the time in which an accuser can reinstate a node. In a large ring, some are much slower than this node.
 fn grace(cx: &Context) -> Option<Duration> {
-    let (own, longest) = (
-        cx.reinstate_after()? * QUEUED_REINSTATEMENTS,
-        cx.timing.consensus / 2,
-    );
+    let own = cx.reinstate_after()? * QUEUED_REINSTATEMENTS;
+    let longest = cx.timing.consensus / 2;
     Some(if cx.is_large() {
         longest
     } else {
@@ -110,8 +108,8 @@ fn is_live_member(cx: &Context, node: NodeId, agreed: &BTreeSet<NodeId>) -> bool
         && !cx.suspicions.is_refused(node)
 }
 
-/// Returns who has to go now that the member `accuser` has declared `node` failed, besides others; this node takes the `disputed` ones for alive. `None` for
-/// nobody yet.
+/// Returns who has to go now that the member `accuser` has declared `node` failed; `None` for nobody yet. Of those it has declared
+/// failed, this node takes the `disputed` for alive.
 ///
 /// A fast ring gives up on a node early, perhaps while its answer waits in a queue. So the accuser gets time to reinstate it. If it
 /// then still misses several members, the fault is its own. If it misses one, that goes: on a path that is broken in one direction,
