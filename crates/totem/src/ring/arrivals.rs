@@ -13,9 +13,9 @@ use crate::{Instant, NodeId};
 pub(super) struct Arrivals {
     /// The times of each node's first and last JOIN.
     joins: BTreeMap<NodeId, (Instant, Instant)>,
-    /// When each node's host last answered a ping, and the pings since then or since its last JOIN.
+    /// When each node's host last answered a ping, and the first and the number of pings since then or since its last JOIN.
     hosts: BTreeMap<NodeId, Instant>,
-    unanswered: BTreeMap<NodeId, u32>,
+    unanswered: BTreeMap<NodeId, (Instant, u32)>,
     /// When a link to each node last came up.
     links: BTreeMap<NodeId, Instant>,
     /// When each node was first declared failed on a fast ring.
@@ -28,10 +28,11 @@ impl Arrivals {
         self.unanswered.remove(&node);
     }
 
-    /// Records a ping to a node's host. Returns how many were unanswered before it.
-    pub(super) fn on_ping(&mut self, node: NodeId) -> u32 {
-        let count = self.unanswered.entry(node).or_default();
-        core::mem::replace(count, count.saturating_add(1))
+    /// Records a ping to a node's host. Returns when the first unanswered one left, and their number.
+    pub(super) fn on_ping(&mut self, node: NodeId, now: Instant) -> (Instant, u32) {
+        let (first, count) = self.unanswered.entry(node).or_insert((now, 0));
+        *count = count.saturating_add(1);
+        (*first, *count)
     }
 
     /// Records that a host has answered such a ping.

@@ -63,7 +63,9 @@ impl Context {
             return false;
         }
         self.output(Output::Ping(node));
-        let unanswered = self.arrivals.on_ping(node);
-        unanswered >= UNANSWERED_MIN && self.now >= last + self.timing.rest() + self.loss()
+        let (first, count) = self.arrivals.on_ping(node, self.now);
+        // On a slow network, they may all still be on their way.
+        let are_lost = count > UNANSWERED_MIN && self.now >= first + self.usual_answer();
+        are_lost && self.now >= last + self.timing.rest() + self.loss()
     }
 }
