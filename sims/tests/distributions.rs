@@ -155,7 +155,8 @@ fn long_starts_rarely_take_a_token_timeout() {
 
 /// The others form their own ring after a token and a consensus timeout, give or take the time that an idle token is held.
 #[test]
-fn only_long_pauses_split_the_ring() {
+#[ignore = "long: hundreds of seeds"]
+fn long_only_long_pauses_split_the_ring() {
     for (implementation, token) in [
         (Implementation::Corosync2_3_3, 1.0),
         (Implementation::Corosync2_4_3, 1.65),

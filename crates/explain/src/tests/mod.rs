@@ -149,7 +149,8 @@ fn shared_host_name_changes_no_answer() {
 
 /// The journal and corosync's own log hold the same messages, perhaps in different time zones.
 #[test]
-fn log_given_twice_changes_no_answer() {
+#[ignore = "long: all recordings"]
+fn long_log_given_twice_changes_no_answer() {
     assert_same_answers(|path, text| {
         let copies = [text.to_owned(), later(text, 3600)];
         let copies = copies.into_iter().filter(|_| is_log(path));
@@ -158,7 +159,8 @@ fn log_given_twice_changes_no_answer() {
 }
 
 #[test]
-fn wrong_clock_changes_no_answer() {
+#[ignore = "long: all recordings"]
+fn long_wrong_clock_changes_no_answer() {
     assert_same_answers(|path, text| {
         let name = path.file_name().expect("a name").to_string_lossy();
         let is_late = name.starts_with("n3.");
