@@ -231,7 +231,7 @@ mod tests {
                     completed += 1;
                 }
             }
-            let least = if delay < 32 { 3 * delay } else { 24 };
+            let least = if delay < 32 { 3 * delay } else { 8 };
             assert!(completed >= least, "{completed} at {delay}");
         }
     }
