@@ -7,7 +7,7 @@ use ringwright_sims::{Cluster, Rng, Settings};
 use ringwright_totem::wire::Kind;
 
 use crate::links::conf_for;
-use crate::patience::settings;
+use crate::patience::{conf, settings};
 
 fn idle(settings: Settings) -> Cluster {
     let mut c = Cluster::started(settings);
@@ -22,7 +22,7 @@ fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
 
 /// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their deadlines differ widely.
 fn uneven(totem: &str, seed: u64) -> Cluster {
-    let mut c = idle(settings(&conf_for(20, &["10.0.0"], totem), &[], seed));
+    let mut c = idle(settings(&conf(20, totem), &[], seed));
     let (mut rng, all) = (Rng::new(seed), without(20, &[]));
     let longest = Duration::from_millis(1500);
     for _ in 0..10 {
@@ -50,14 +50,12 @@ fn assert_together(c: &Cluster, lost: &[u32], seed: u64) {
     }
 }
 
-const UDPU: &str = "  transport: udpu\n  secauth: off\n";
-
 /// The later hosts have answered pings and JOINs, and may have agreed. Node 1 is the representative.
 #[test]
 fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
         for gap in [100, 200, 250] {
-            let mut c = idle(settings(&conf_for(nodes, &["10.0.0"], UDPU), &[], gap + 1));
+            let mut c = idle(settings(&conf(nodes, "transport: udpu"), &[], gap + 1));
             c.pass(Duration::from_millis(gap % 170));
             for &node in lost {
                 c.isolate(&[node]).pass(Duration::from_millis(gap));
@@ -84,7 +82,7 @@ fn a_deaf_member_gets_no_healthy_one_excluded() {
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     let lost = [3, 4, 5, 6, 7];
     for seed in 4..8 {
-        let mut c = uneven(UDPU, seed);
+        let mut c = uneven("transport: udpu", seed);
         for node in lost {
             c.isolate(&[node]).pass(Duration::from_millis(100 * seed));
         }
