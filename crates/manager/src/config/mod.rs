@@ -2,6 +2,7 @@
 
 pub(crate) mod dependents;
 pub(crate) mod document;
+mod frequent;
 pub(crate) mod intent;
 pub(crate) mod options;
 pub(crate) mod owners;

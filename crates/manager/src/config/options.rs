@@ -16,7 +16,7 @@ pub(crate) fn duration(text: &str) -> Option<Duration> {
 
 /// Returns true if leases are enabled.
 pub(crate) fn has_leases(base: &StoredCib) -> bool {
-    base.option(LEASE).and_then(parse_bool) != Some(false)
+    base.frequent().has_leases
 }
 
 /// Returns true if the action's resource is held on a lease, given that leases are enabled: it is an address, or its
@@ -30,7 +30,7 @@ pub(crate) fn is_leased(base: &StoredCib, action: &Action) -> bool {
 
 /// Returns the time after which watchdogs have fenced a lost node, if they do. They only can if a partition without quorum stops its services.
 pub(crate) fn watchdog(base: &StoredCib) -> Option<Duration> {
-    let timeout = base.setting("stonith-watchdog-timeout").time();
+    let timeout = base.frequent().watchdog_timeout;
     (!timeout.is_zero() && fences(base) && stops_without_quorum(base)).then_some(timeout)
 }
 
@@ -47,5 +47,5 @@ pub(crate) fn has_fencer(base: &StoredCib) -> bool {
 
 /// Returns true if fencing is enabled.
 pub(crate) fn fences(base: &StoredCib) -> bool {
-    base.setting("stonith-enabled").is_on()
+    base.frequent().fences
 }

@@ -11,6 +11,7 @@ use ringwright_cib::{Cib, Diagnostic};
 use serde::{Deserialize, Serialize};
 
 use super::dependents::AddressDependents;
+use super::frequent::FrequentOptions;
 use crate::codec::fnv;
 use crate::resource::Agent;
 
@@ -70,6 +71,7 @@ pub struct StoredCib {
     cib: Arc<Cib>,
     dependents: Arc<AddressDependents>,
     primitives: Arc<PrimitiveIndex>,
+    frequent: FrequentOptions,
 }
 
 /// Identifies a stored configuration. Status changes don't change it, since they aren't stored on their own.
@@ -135,6 +137,7 @@ impl StoredCib {
             digest: fnv(text.as_bytes()),
             dependents: Arc::new(AddressDependents::new(&cib)),
             primitives: Arc::new(PrimitiveIndex::new(&cib)),
+            frequent: FrequentOptions::new(&cib),
             cib: Arc::new(cib),
         })
     }
@@ -235,7 +238,11 @@ impl StoredCib {
 
     /// Returns true if the whole cluster is in maintenance.
     pub(crate) fn is_in_maintenance(&self) -> bool {
-        self.setting("maintenance-mode").is_on()
+        self.frequent.is_in_maintenance
+    }
+
+    pub(crate) fn frequent(&self) -> &FrequentOptions {
+        &self.frequent
     }
 
     /// Returns true if the cluster or any primitive is unmanaged.

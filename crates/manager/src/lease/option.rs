@@ -5,10 +5,9 @@ use alloc::string::String;
 use core::time::Duration;
 
 use ringwright_cib::options::LEASE;
-use ringwright_cib::value::parse_bool;
 
 use super::timers::LEASE_MIN;
-use crate::config::options::{duration, has_leases};
+use crate::config::options::has_leases;
 use crate::config::stored_cib::StoredCib;
 
 /// Returns the longest lease for addresses; `None` if they are held until they are stopped. `default` and `min` are the members' `lease` and
@@ -21,8 +20,7 @@ pub(crate) fn lease(base: &StoredCib, default: Duration, min: Duration) -> Optio
 
 /// Returns the length that the option sets; `None` if leases are off, or the members choose it.
 pub(crate) fn configured_lease(base: &StoredCib) -> Option<Duration> {
-    let text = base.option(LEASE)?;
-    duration(text).filter(|_| parse_bool(text).is_none())
+    base.frequent().lease
 }
 
 /// Describes a configured lease that is too short: for the members' kernels, or for a patient ring that sits out `pause`. `lease` is in force.

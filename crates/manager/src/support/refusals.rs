@@ -166,7 +166,7 @@ pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
     if fences(base) && devices.peek().is_some() && !devices.any(|id| is_wanted(base, id)) {
         warnings.push("all fence devices are disabled: no node can be fenced".to_string());
     }
-    if base.option("no-quorum-policy") == Some("ignore") {
+    if base.frequent().ignores_quorum {
         warnings.push(
             "no-quorum-policy=ignore: two partitions may both run all resources, even those on leases"
                 .to_string(),

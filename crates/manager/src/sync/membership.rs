@@ -286,7 +286,7 @@ impl Manager {
     }
 
     pub(crate) fn ignores_quorum(&self) -> bool {
-        self.shared.base.option("no-quorum-policy") == Some("ignore")
+        self.shared.base.frequent().ignores_quorum
     }
 
     /// Handles an event of a process group. Returns false if the group isn't the managers' own.
