@@ -49,9 +49,7 @@ impl Distance {
         let mut figures = Figures::over("round trip, ms");
         for &nodes in &self.nodes {
             for &round_trip in &self.round_trips {
-                bench
-                    .bar
-                    .set_message(format!("{nodes} hosts, {round_trip} ms"));
+                bench.announce(format!("{nodes} hosts, {round_trip} ms"));
                 let mut site = Site::new(&bench, nodes, round_trip)?;
                 let mut add = |what: &str, program: &str, seconds| {
                     let what = format!("{nodes} hosts: {what}");

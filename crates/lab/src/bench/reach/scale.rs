@@ -98,7 +98,7 @@ impl Trial<'_, '_> {
 
     fn announce(&self, step: &str) {
         let message = format!("{}, {} nodes: {step}", self.program, self.nodes);
-        self.site.bench.bar.set_message(message);
+        self.site.bench.announce(message);
     }
 
     fn run(&mut self, options: &Scale) -> Result<(), Failure> {

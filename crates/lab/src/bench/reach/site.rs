@@ -67,6 +67,14 @@ impl Bench {
         })
     }
 
+    /// Says what is measured next: beside the bar, or on a line of its own where there is no terminal.
+    pub(super) fn announce(&self, step: String) {
+        if self.bar.is_hidden() {
+            eprintln!("{step}");
+        }
+        self.bar.set_message(step);
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
