@@ -60,7 +60,7 @@ pub(crate) struct Host {
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
-    /// True if a part of a long message has arrived since then.
+    /// True if a part of a long message has arrived since then, even a duplicate or one for another node.
     pub(crate) is_sending: bool,
     /// Pings through a relay: those without an answer, when the last one left, and when the last answered one did.
     pub(crate) relay_questions: Questions,

@@ -95,6 +95,7 @@ mod outbox;
 #[doc(hidden)]
 pub mod packet;
 mod policy;
+mod resent;
 mod round_trip;
 mod seen;
 mod stats;

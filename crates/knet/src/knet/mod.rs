@@ -24,6 +24,7 @@ use crate::host::Host;
 use crate::hosts::Hosts;
 use crate::link::Link;
 use crate::outbox::Outbox;
+use crate::resent::Resent;
 use crate::{Config, DropReason, Input, LinkStatus, Output, Rejected, Rekey, Stats, mtu};
 
 /// Maximum length of a message in bytes.
@@ -47,6 +48,7 @@ pub struct Knet {
     wake: Instant,
     /// The packets of the message being sent.
     sealed: Vec<Bytes>,
+    resent: Resent,
     /// When routes were advertised last, and when they are next.
     last_routes: Instant,
     next_routes: Instant,
@@ -69,6 +71,7 @@ impl Knet {
             payload: 0,
             wake: now,
             sealed: Vec::new(),
+            resent: Resent::default(),
             last_routes: Instant::ZERO,
             next_routes: now,
             next_review: now,

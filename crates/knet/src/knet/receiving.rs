@@ -92,6 +92,7 @@ impl Knet {
             }
             Body::Detour(detour) => {
                 received.data.add(len);
+                host.is_sending |= detour.data.fragments > 1;
                 let from = host.id;
                 self.detour(now, from, detour)?;
             }
@@ -206,7 +207,10 @@ impl Knet {
         match received {
             Received::Message(message) => self.deliver(index, message)?,
             Received::Fragment => self.hosts[index].is_sending = true,
-            Received::Copy => stats.duplicates += 1,
+            Received::Copy => {
+                stats.duplicates += 1;
+                self.hosts[index].is_sending |= data.fragments > 1;
+            }
         }
         Ok(())
     }

@@ -37,7 +37,8 @@ impl Knet {
         }
         self.outbox.stats.sent += 1;
         self.count(now);
-        self.seal(to, message);
+        let number = self.number_for(to, message);
+        self.seal(number, to, message);
         for index in hosts {
             let host = &mut self.hosts[index];
             let links = host.choose(now, &self.config);
@@ -46,12 +47,22 @@ impl Knet {
             }
             self.wake = self.wake.min(host.next_ping(links, now));
             if self.takes_detour(now, index) {
-                for data in cut(self.number, to, message, self.payload) {
+                for data in cut(number, to, message, self.payload) {
                     self.send_detour(now, index, data, |packet| address(packet, &data, to));
                 }
             }
         }
         Ok(())
+    }
+
+    /// Returns the latest number, or among ringwright's nodes that of an earlier copy of this message.
+    fn number_for(&mut self, to: Target, message: &[u8]) -> u32 {
+        let is_ours = |host: &Host| host.numbers.is_checked() || !host.is_reachable();
+        if to == Target::All && message.len() > self.payload && self.hosts.iter().all(is_ours) {
+            self.resent.number(message, self.payload, self.number)
+        } else {
+            self.number
+        }
     }
 
     /// Assigns the next number.
@@ -66,9 +77,9 @@ impl Knet {
     }
 
     /// Splits a message into packets and encrypts them.
-    fn seal(&mut self, to: Target, message: &[u8]) {
+    fn seal(&mut self, number: u32, to: Target, message: &[u8]) {
         self.sealed.clear();
-        let fragments = cut(self.number, to, message, self.payload);
+        let fragments = cut(number, to, message, self.payload);
         let patch = |packet: &mut [u8], data: &Data<'_>| address(packet, data, to);
         self.sealed
             .extend(self.outbox.seal_fragments(fragments, patch));

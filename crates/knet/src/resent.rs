@@ -1,0 +1,111 @@
+//! Lets the fragments of the ring's retransmissions add up.
+//!
+//! A message of 64 KiB has 48 fragments. If a fifth of all packets is lost, one copy in 40,000 arrives whole, and the ring waits for it.
+//! So retransmissions of a long message share a number, and each fills the gaps that the earlier ones have left.
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use ringwright_totem::wire::{Frame, MCAST_HEADER_LEN};
+
+use crate::seen::WINDOW;
+
+/// Shorter messages soon arrive whole.
+const FRAGMENTS_MIN: usize = 4;
+
+/// Long messages that are remembered: more than a token can request.
+const MESSAGES_MAX: usize = 64;
+
+/// So many copies share a number. A receiver that has dropped the message needs a new one.
+const COPIES_MAX: u8 = 8;
+
+/// Retransmissions that share a number, and the `payload` of each fragment.
+#[derive(Debug)]
+struct Copies {
+    message: Vec<u8>,
+    payload: usize,
+    number: u32,
+    count: u8,
+}
+
+/// The headers of the last long messages, oldest first.
+#[derive(Debug, Default)]
+pub(crate) struct Resent(VecDeque<([u8; MCAST_HEADER_LEN], Option<Copies>)>);
+
+impl Resent {
+    /// Returns the number for a message to all, in fragments of `payload` bytes: that of its last retransmission, or else `fresh`.
+    pub(crate) fn number(&mut self, message: &[u8], payload: usize, fresh: u32) -> u32 {
+        let is_long = message.len().div_ceil(payload) >= FRAGMENTS_MIN;
+        let Some(head) = message.first_chunk().filter(|_| is_long) else {
+            return fresh;
+        };
+        let index = self.0.iter().position(|(known, _)| known == head);
+        let known = index.and_then(|index| self.0.remove(index));
+        let goes_on = |it: &Copies| {
+            it.count < COPIES_MAX
+                && fresh.wrapping_sub(it.number) < u32::from(WINDOW / 4)
+                && (it.payload, &it.message[..]) == (payload, message)
+        };
+        let copies = match known {
+            Some((_, Some(it))) if goes_on(&it) => Some(Copies {
+                count: it.count + 1,
+                ..it
+            }),
+            Some(_) if is_ordered(head) => Some(Copies {
+                message: message.to_vec(),
+                payload,
+                number: fresh,
+                count: 1,
+            }),
+            _ => None,
+        };
+        let number = copies.as_ref().map_or(fresh, |it| it.number);
+        if self.0.len() == MESSAGES_MAX {
+            self.0.pop_front();
+        }
+        self.0.push_back((*head, copies));
+        number
+    }
+}
+
+/// Returns true for the ring's ordered messages. Any other may have to be delivered twice.
+fn is_ordered(head: &[u8]) -> bool {
+    matches!(
+        Frame::decode(&Bytes::copy_from_slice(head)),
+        Ok(Frame::Mcast(_))
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_totem::wire::{Mcast, NORMAL};
+    use ringwright_totem::{NodeId, RingId};
+
+    use super::*;
+
+    fn ordered(byte: u8) -> Bytes {
+        let (node, payload) = (NodeId(1), [byte; 500].to_vec());
+        Mcast::new(node, NORMAL, 1, 1, RingId::new(node, 4), payload.into()).encode()
+    }
+
+    #[test]
+    fn only_retransmissions_share_numbers_and_not_for_ever() {
+        let numbers = |message: &[u8]| {
+            let mut resent = Resent::default();
+            Vec::from_iter((1..=11).map(|fresh| resent.number(message, 100, fresh)))
+        };
+        assert_eq!(numbers(&ordered(0)), [1, 2, 2, 2, 2, 2, 2, 2, 2, 10, 10]);
+        assert_eq!(numbers(&[7; 500]), Vec::from_iter(1..=11));
+    }
+
+    #[test]
+    fn other_bytes_other_fragments_and_late_copies_get_a_new_number() {
+        for (byte, payload, fresh) in [(1, 100, 3), (0, 90, 3), (0, 100, 2000)] {
+            let mut resent = Resent::default();
+            resent.number(&ordered(0), 100, 1);
+            resent.number(&ordered(0), 100, 2);
+            assert_eq!(resent.number(&ordered(byte), payload, fresh), fresh);
+        }
+    }
+}
