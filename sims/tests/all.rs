@@ -24,4 +24,5 @@ mod reload;
 mod replicas;
 mod resources;
 mod scenarios;
+mod sick;
 mod slow;

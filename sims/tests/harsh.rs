@@ -41,3 +41,25 @@ fn a_deaf_member_has_no_other_excluded() {
 fn a_seed_gives_one_run_of_the_production_loop() {
     assert_eq!(harsh::<Turmoil>(1, Some(3)), harsh::<Turmoil>(1, Some(3)));
 }
+
+/// Each once separated healthy nodes or held them up.
+#[test]
+#[ignore = "long"]
+fn long_rare_overlaps_of_faults_harm_no_healthy_node() {
+    let drawn = [0xb87, 0x149e, 0x15db, 0x181c, 0x1a1c, 0x1ca1, 0x29e5];
+    let five = [
+        0x29d8, 0x2a1c, 0x2abe, 0x31b8, 0x325f, 0x32bd, 0x3363, 0x4b1d,
+    ];
+    let seven = [0x1cb, 0x2f3, 0x390, 0x5cf, 0x9f1, 0xefa, 0x137e];
+    let sixteen = [0xe8, 0x2df, 0x4fb];
+    for (nodes, seeds) in [
+        (None, &drawn[..]),
+        (Some(5), &five),
+        (Some(7), &seven),
+        (Some(16), &sixteen),
+    ] {
+        for &seed in seeds {
+            harsh::<Step>(seed, nodes);
+        }
+    }
+}

@@ -9,14 +9,14 @@ use ringwright_totem::wire::Kind;
 use crate::links::conf_for;
 use crate::patience::{conf, settings};
 
-fn idle(settings: Settings) -> Cluster {
+pub(crate) fn idle(settings: Settings) -> Cluster {
     let mut c = Cluster::started(settings);
     c.until_one_ring();
     c.pass(Duration::from_secs(3));
     c
 }
 
-fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
+pub(crate) fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
     (1..=nodes).filter(|node| !lost.contains(node)).collect()
 }
 
@@ -38,12 +38,15 @@ fn uneven(totem: &str, seed: u64) -> Cluster {
     c
 }
 
-/// Asserts that all rings of the nodes that weren't `lost` have had all of them, since they had all 20.
-fn assert_together(c: &Cluster, lost: &[u32], seed: u64) {
-    let healthy = without(20, lost);
+/// Asserts that all rings of the nodes that weren't `lost` have had all of them, since they had all `nodes`.
+pub(crate) fn assert_together(c: &Cluster, nodes: u32, lost: &[u32], seed: u64) {
+    let healthy = without(nodes, lost);
     for &node in &healthy {
         let rings = c.rings(node);
-        for ring in rings.iter().skip_while(|ring| ring.members.len() < 20) {
+        for ring in rings
+            .iter()
+            .skip_while(|ring| ring.members.len() < nodes as usize)
+        {
             let members = ring.members.iter().filter(|it| healthy.contains(&it.0));
             assert_eq!(members.count(), healthy.len(), "seed {seed}: {ring:?}");
         }
@@ -73,7 +76,7 @@ fn a_deaf_member_gets_no_healthy_one_excluded() {
         let mut c = uneven("", seed);
         let healthy = without(20, &[deaf]);
         c.cut_one_way(&healthy, &[deaf]).until_ring_of(&healthy);
-        assert_together(&c, &[deaf], seed);
+        assert_together(&c, 20, &[deaf], seed);
     }
 }
 
@@ -88,7 +91,23 @@ fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
         }
         let took = c.pass(Duration::from_secs(5)).heal().until_one_ring();
         assert!(took < Duration::from_secs(15), "seed {seed}: {took:?}");
-        assert_together(&c, &lost, seed);
+        assert_together(&c, 20, &lost, seed);
+    }
+}
+
+#[test]
+fn hosts_that_return_to_a_small_ring_on_knet_are_soon_back() {
+    let lost = [3, 4, 5];
+    for seed in [3, 8, 13, 20] {
+        let mut c = idle(settings(&conf(8, ""), &[], seed));
+        for node in lost {
+            c.isolate(&[node])
+                .pass(Duration::from_millis(100 * (seed % 7)));
+        }
+        let away = Duration::from_millis(500 * (seed % 11));
+        let took = c.pass(away).heal().until_one_ring();
+        assert!(took < Duration::from_secs(10), "seed {seed}: {took:?}");
+        assert_together(&c, 8, &lost, seed);
     }
 }
 

@@ -100,7 +100,7 @@ const LONG: &[&str] = &[
     "cargo test --workspace --locked --bench *",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..5000 --engine turmoil",
-    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..7500 --schedule harsh --except 0xb87,0x149e,0x15db,0x181c,0x1a1c,0x1ca1",
+    "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..100000 --schedule harsh",
     "cargo run --profile sim -p ringwright-sims --bin replay -- --seeds 0..400 --schedule harsh --engine turmoil",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-replica --test schedules",
     "env RINGWRIGHT_SCHEDULES=5000 cargo test --profile sim -p ringwright-sims --test simulations under_all_faults",

@@ -11,7 +11,7 @@ use ringwright_sims::{Step, Turmoil, World, run};
 
 const USAGE: &str = "\
 usage: replay --seed SEED [--nodes N] [-v | -vv]   shows the run of one seed
-       replay --seeds FROM..TO [--nodes N] [--failures MAX] [--except SEED,…]
+       replay --seeds FROM..TO [--nodes N] [--failures MAX]
                                                    runs all of these, and stops after MAX failures
 A number may be hexadecimal, as 0x5eed. --engine turmoil runs the production code instead of the event queue.
 --schedule harsh draws a slow world with a floating address first, in which a healthy majority has to go on serving.";
@@ -21,7 +21,6 @@ struct Options {
     sweep: bool,
     nodes: Option<u32>,
     failures: u64,
-    except: Vec<u64>,
     detail: Detail,
     engine: Engine,
     schedule: Schedule,
@@ -51,7 +50,6 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
         sweep: false,
         nodes: None,
         failures: u64::MAX,
-        except: Vec::new(),
         detail: Detail::Rings,
         engine: Engine::Step,
         schedule: Schedule::Random,
@@ -70,13 +68,6 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
             }
             "--nodes" => options.nodes = Some(u32::try_from(number(&arguments.next()?)?).ok()?),
             "--failures" => options.failures = number(&arguments.next()?)?,
-            "--except" => {
-                options.except = arguments
-                    .next()?
-                    .split(',')
-                    .map(number)
-                    .collect::<Option<_>>()?;
-            }
             "--engine" => options.engine = arguments.next()?.parse().ok()?,
             "--schedule" => options.schedule = arguments.next()?.parse().ok()?,
             "-v" => options.detail = Detail::Phases,
@@ -136,11 +127,7 @@ fn sweep<W: World>(options: &Options) -> io::Result<bool> {
     let (mut together, mut settled) = (Slowest::default(), Slowest::default());
     let mut out = io::stdout().lock();
     let started = Instant::now();
-    for seed in options
-        .seeds
-        .clone()
-        .filter(|it| !options.except.contains(it))
-    {
+    for seed in options.seeds.clone() {
         run += 1;
         match run::seed::<W>(options.schedule, seed, options.nodes) {
             Ok(passed) => {

@@ -3,7 +3,7 @@
 //! A member that was away hears the others again one by one, and may declare those failed that it doesn't hear yet. If it and such
 //! a member can't be on one ring, the one that was there all along stays.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use crate::{Instant, NodeId};
@@ -18,8 +18,8 @@ pub(super) struct Arrivals {
     unanswered: BTreeMap<NodeId, (Instant, u32)>,
     /// When a link to each node last came up.
     links: BTreeMap<NodeId, Instant>,
-    /// When each node was first declared failed on a fast ring.
-    accused: BTreeMap<NodeId, Instant>,
+    /// Since when the JOINs of each node have said that it is deaf.
+    deaf: BTreeMap<NodeId, Instant>,
 }
 
 impl Arrivals {
@@ -55,18 +55,17 @@ impl Arrivals {
         self.links.insert(node, now);
     }
 
-    /// Records that a member has declared a node failed, and returns when one first did.
-    pub(super) fn accuse(&mut self, node: NodeId, now: Instant) -> Instant {
-        *self.accused.entry(node).or_insert(now)
+    /// Records what a node's JOIN says about its hearing.
+    pub(super) fn set_deaf(&mut self, node: NodeId, is_deaf: bool, now: Instant) {
+        if is_deaf {
+            self.deaf.entry(node).or_insert(now);
+        } else {
+            self.deaf.remove(&node);
+        }
     }
 
-    /// These nodes are reinstated, so those who still accuse them get their time again.
-    pub(super) fn acquit(&mut self, nodes: &BTreeSet<NodeId>) {
-        self.accused.retain(|node, _| !nodes.contains(node));
-    }
-
-    pub(super) fn accused(&self, node: NodeId) -> Option<Instant> {
-        self.accused.get(&node).copied()
+    pub(super) fn deaf_since(&self, node: NodeId) -> Option<Instant> {
+        self.deaf.get(&node).copied()
     }
 
     /// Returns when a link to a node came up that has sent no JOIN since.

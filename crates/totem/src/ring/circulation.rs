@@ -9,12 +9,15 @@ use super::Source;
 use super::commit::Hop;
 use super::context::Context;
 use super::event::Event;
-use super::flow::Flow;
+use super::flow::{Budget, Flow};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
 use crate::wire::{ENCAPSULATED, Floor, RTR_MAX, RetransmitRequest, Token};
-use crate::{Instant, NodeId, RingId};
+use crate::{Instant, NodeId};
+
+/// A missing message is resent at this many visits in a row, and then only as often as a token.
+const RESENDS_UNPACED: u32 = 8;
 
 /// State kept between two token visits.
 #[derive(Debug, Default)]
@@ -22,6 +25,9 @@ use crate::{Instant, NodeId, RingId};
 pub(super) struct Circulation {
     hop: Hop,
     flow: Flow,
+    budget: Budget,
+    /// Visits in a row before which no message was sent or resent.
+    empty_visits: u32,
     /// The last token accepted.
     token_seq: Seq,
     accepted: Instant,
@@ -43,8 +49,9 @@ pub(super) struct Circulation {
     held: bool,
     /// The longest recent rotation in which the token rested; it shrinks by a sixteenth with each further one.
     slowest_rest: Duration,
-    /// The messages that this node resent at the previous visit.
+    /// The messages that this node resent when it last answered requests, and that time.
     resent: Vec<u32>,
+    answered: Instant,
 }
 
 /// Error returned when a token visit ends the ring for this node.
@@ -108,9 +115,29 @@ impl Circulation {
         }
         cx.timers.cancel(Timer::Heartbeat);
         cx.note_visit();
+        self.note_load(cx, token);
         self.note_pace(cx, token);
         self.token_seq = Seq(token.token_seq);
         Some(core::mem::replace(&mut self.last_aru, Seq(token.aru)))
+    }
+
+    fn note_load(&mut self, cx: &mut Context, token: &Token) {
+        let (carried, rotation) = (
+            core::mem::take(&mut cx.carried),
+            cx.now.since(self.accepted),
+        );
+        let is_empty = carried == 0 && Seq(token.seq) == self.last_seq;
+        self.empty_visits = if is_empty {
+            self.empty_visits.saturating_add(1)
+        } else {
+            0
+        };
+        if token.floor.is_some() {
+            self.budget.renew(carried, rotation, cx.timing.token);
+        } else {
+            // corosync would use up whatever this node leaves.
+            self.budget = Budget::default();
+        }
     }
 
     fn note_pace(&mut self, cx: &mut Context, token: &Token) {
@@ -204,11 +231,17 @@ impl Circulation {
     ) -> u32 {
         let waiting = source.backlog();
         cx.stats.avg_backlog_calc.add(waiting);
-        if self.is_quiet(cx) {
+        if self.empty_visits >= idle_after(cx) {
             self.flow.settle(&cx.timing, token);
         }
+        // Once all members have a message, none keeps it. A request for it would take up its place for ever.
+        token.rtr.retain(|it| Seq(it.seq).follows(window.freed()));
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
-        let answered = answer_requests(cx, token, window, allowed, &mut self.resent);
+        let answered = if self.may_resend(cx) {
+            self.answer_requests(cx, token, window, allowed)
+        } else {
+            0
+        };
         allowed -= answered;
         let others = cx.timing.window_size.max(cx.timing.burst_max);
         let reserve = allowed.saturating_add(others).min(WINDOW_MAX);
@@ -240,6 +273,51 @@ impl Circulation {
         }
     }
 
+    /// Returns false if earlier retransmissions are probably still on their way. More of them would only lengthen their queue.
+    fn may_resend(&self, cx: &Context) -> bool {
+        let is_due = self.aru_unchanged
+            <= cx.timing.miss_count_const.saturating_add(RESENDS_UNPACED)
+            || cx.now >= self.answered + cx.timing.retransmit();
+        is_due && self.budget.has_room() || cx.is_corosync()
+    }
+
+    /// Resends up to `allowed` requested messages that this node has. Returns their number.
+    ///
+    /// A request that this node has just answered in vain stays in the token, since the next node may have a path that this one lacks.
+    fn answer_requests(
+        &mut self,
+        cx: &mut Context,
+        token: &mut Token,
+        window: &Window,
+        allowed: u32,
+    ) -> u32 {
+        let in_vain = core::mem::take(&mut self.resent);
+        let mut answered = 0;
+        self.answered = cx.now;
+        token.rtr.retain(|request| {
+            let may_answer =
+                request.ring_id == cx.ring_id && answered < allowed && self.budget.has_room();
+            let Some(stored) = window.get(Seq(request.seq)).filter(|_| may_answer) else {
+                return true;
+            };
+            self.spend(cx, &stored.datagram);
+            self.resent.push(request.seq);
+            answered += 1;
+            cx.stats.mcast_retx += 1;
+            cx.output(super::Output::Transmit {
+                to: super::Target::All,
+                bytes: stored.datagram.clone(),
+            });
+            in_vain.contains(&request.seq)
+        });
+        answered
+    }
+
+    fn spend(&mut self, cx: &mut Context, datagram: &Bytes) {
+        self.budget.spend(datagram.len());
+        cx.carried = cx.carried.saturating_add(datagram.len());
+    }
+
     /// Sends up to `max` new messages after `seq`, as far as flow control allows. Returns their number.
     pub(super) fn send_messages(
         &mut self,
@@ -251,8 +329,10 @@ impl Circulation {
     ) -> u32 {
         let mut sent = 0;
         while sent < max.min(self.spare)
+            && self.budget.has_room()
             && let Some(message) = cx.multicast_message(seq.next(), encapsulated, source)
         {
+            self.spend(cx, &message.datagram);
             *seq = seq.next();
             assert_ne!(
                 window.insert(*seq, message),
@@ -267,7 +347,7 @@ impl Circulation {
 
     /// Returns true if flow control allows another message before the next visit.
     pub(super) fn has_spare(&self) -> bool {
-        self.spare > 0
+        self.spare > 0 && self.budget.has_room()
     }
 
     /// Returns true if another member had something to send at its last visit.
@@ -415,41 +495,6 @@ fn start_heartbeat(cx: &mut Context) {
     }
 }
 
-/// Resends up to `allowed` requested messages that this node has, and notes them in `resent`.
-///
-/// A request that this node has just answered in vain stays in the token, since the next node may have a path that this one lacks.
-fn answer_requests(
-    cx: &mut Context,
-    token: &mut Token,
-    window: &Window,
-    allowed: u32,
-    resent: &mut Vec<u32>,
-) -> u32 {
-    let in_vain = core::mem::take(resent);
-    let mut answered = 0;
-    let ring_id: RingId = cx.ring_id;
-    let mut again: Vec<Bytes> = Vec::new();
-    token.rtr.retain(|request| {
-        let held = window
-            .get(Seq(request.seq))
-            .filter(|_| request.ring_id == ring_id && answered < allowed);
-        if let Some(stored) = held {
-            again.push(stored.datagram.clone());
-            resent.push(request.seq);
-            answered += 1;
-        }
-        held.is_none() || in_vain.contains(&request.seq)
-    });
-    for datagram in again {
-        cx.stats.mcast_retx += 1;
-        cx.output(super::Output::Transmit {
-            to: super::Target::All,
-            bytes: datagram,
-        });
-    }
-    answered
-}
-
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
     let room = RTR_MAX.saturating_sub(token.rtr.len());
     let asked = |seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
@@ -473,9 +518,11 @@ fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
 mod tests {
     use alloc::vec;
 
+    use super::super::gather::tests::Silence;
     use super::super::timing::{Timing, TimingKeys};
     use super::super::{FailureDetection, RingConfig};
     use super::*;
+    use crate::wire::NORMAL;
 
     /// Returns after how many seconds a node gives up on a message that it lacks, if the token comes each `rotation` ms. On a ring that
     /// `is_busy`, other messages follow.
@@ -499,6 +546,43 @@ mod tests {
             }
         }
         cx.now.since(Instant::ZERO).as_secs()
+    }
+
+    /// Returns a token after 100 visits, each of which follows a request for the floor and `carried` bytes of retransmissions.
+    fn after_visits(mut token: Token, carried: usize) -> Token {
+        let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
+        let mut cx = Context::new(config, 0, 0, Instant::ZERO);
+        let mut circulation = Circulation::new(Hop::default(), Instant::ZERO);
+        let mut window = Window::default();
+        token.ring_id = cx.ring_id;
+        for token_seq in 0..100 {
+            (token.token_seq, cx.carried) = (token_seq, carried);
+            circulation.on_hold_cancel(&mut cx);
+            circulation.accept(&mut cx, &token, &window).expect("ours");
+            circulation.exchange(&mut cx, &mut token, &mut window, &mut Silence, NORMAL);
+        }
+        token
+    }
+
+    #[test]
+    fn a_full_window_is_corrected_unless_retransmissions_fill_it() {
+        let full = Token {
+            fcc: 50,
+            ..Token::default()
+        };
+        assert_eq!(after_visits(full.clone(), 0).fcc, 0);
+        assert_eq!(after_visits(full, 1400).fcc, 50);
+    }
+
+    #[test]
+    fn a_request_for_what_all_have_leaves_the_token() {
+        let ring_id = crate::RingId::new(NodeId(1), 1);
+        let [done, open] = [0, 1].map(|seq| RetransmitRequest { ring_id, seq });
+        let token = Token {
+            rtr: vec![done, open],
+            ..Token::default()
+        };
+        assert_eq!(after_visits(token, 0).rtr, [open]);
     }
 
     #[test]

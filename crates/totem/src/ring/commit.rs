@@ -116,13 +116,18 @@ impl Commit {
     /// block the token if it knows more nodes than we do or has declared another member failed. corosync ignores the latter
     /// senders and waits for the token timeout, as does a node without `detect_suspect_timeout`.
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
+        let from = join.system_from;
         let gathers_again = concerns(cx, &self.members, join);
-        let refuses = cx.configured.suspect_timeout().is_some()
-            && self.members.contains(&join.system_from)
-            && (!cx.lists.cover(&join.proc_list, &[]) || self.is_accused(cx, join));
-        let news = (gathers_again || refuses)
-            && gather::learn(cx, join, &self.members.iter().copied().collect());
-        (gathers_again || news)
+        let is_heeded = cx.configured.suspect_timeout().is_some() && self.members.contains(&from);
+        let accuses = is_heeded && self.is_accused(cx, join);
+        let refuses = accuses || is_heeded && !cx.lists.cover(&join.proc_list, &[]);
+        let news = (gathers_again || refuses) && gather::learn(cx, join, cx.now);
+        let blocks = accuses && self.is_disputed(cx, from) || is_heeded && cx.stays_deaf(from);
+        if cx.is_from_deaf(join) {
+            // Perhaps it only hears nothing because all others have passed on the token.
+            cx.answer_call(from);
+        }
+        (gathers_again || news || blocks)
             .then(|| Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit)))
     }
 
@@ -134,6 +139,13 @@ impl Commit {
         let has_waited = !cx.mode.is_patient() || cx.stances.is_corosync(join.system_from);
         let is_heeded = cx.now >= self.began + early && has_waited;
         is_heeded && join.failed_list.iter().any(is_third)
+    }
+
+    /// Returns true if `accuser` keeps declaring a member failed. Only nodes that gather can tell which of the two is alive.
+    fn is_disputed(&self, cx: &Context, accuser: NodeId) -> bool {
+        let members = self.members.iter();
+        let mut times = members.filter_map(|node| cx.disputes.since(accuser, *node));
+        times.any(|since| !cx.is_recent(since))
     }
 
     pub(super) fn retransmit(&mut self, cx: &mut Context) {

@@ -7,16 +7,17 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::arrivals::Arrivals;
+use super::disputes::Disputes;
 use super::event::Event;
 use super::lists::{self, Lists};
-use super::mode::{Cause, Mode, Stance, Stances};
+use super::mode::{Cause, DEAF, Mode, Stance, Stances};
 use super::outsiders::Outsiders;
 use super::pace::Pace;
 use super::pings::Pings;
 use super::seq::Seq;
 use super::sequence::reservation::Reservation;
 use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
-use super::suspicion::Suspicions;
+use super::suspicion::{Reason, Suspicions};
 use super::timers::{Timer, Timers};
 use super::timing::Timing;
 use super::window::{Insert, Stored, Window};
@@ -84,6 +85,7 @@ pub(super) struct Context {
     pub(super) suspicions: Suspicions,
     pub(super) outsiders: Outsiders,
     pub(super) arrivals: Arrivals,
+    pub(super) disputes: Disputes,
     pub(super) pace: Pace,
     pub(super) pings: Pings,
     pub(super) stats: Stats,
@@ -103,6 +105,10 @@ pub(super) struct Context {
     /// When this node last sent a JOIN to all, and its last JOIN to anybody.
     pub(super) last_join: Instant,
     pub(super) join_sent: Bytes,
+    /// When a frame of another node last arrived.
+    pub(super) last_received: Instant,
+    /// Bytes of the messages that were sent and received since the last visit of a token.
+    pub(super) carried: usize,
     /// Number of messages multicast since startup.
     sent: i32,
     /// Last expiry of the pause timer, and whether it was too late.
@@ -119,12 +125,7 @@ pub(super) struct Context {
 
 impl Context {
     pub(super) fn new(config: RingConfig, stored_seq: u64, seed: u64, now: Instant) -> Self {
-        let RingConfig {
-            me,
-            mut nodes,
-            timing,
-            reserves,
-        } = config;
+        let (me, mut nodes) = (config.me, config.nodes);
         nodes.sort_unstable();
         // One higher than stored, so that the first ring id after a restart is new.
         let ring_id = RingId::new(me, usable(stored_seq) + 1);
@@ -139,8 +140,8 @@ impl Context {
             me,
             nodes,
             former: Vec::new(),
-            configured: timing.clone(),
-            timing,
+            configured: config.timing.clone(),
+            timing: config.timing,
             mode: Mode::Fast,
             stances: Stances::default(),
             need: None,
@@ -161,6 +162,7 @@ impl Context {
             suspicions: Suspicions::default(),
             outsiders: Outsiders::default(),
             arrivals: Arrivals::default(),
+            disputes: Disputes::default(),
             pace: Pace::default(),
             pings: Pings::default(),
             stats: Stats::default(),
@@ -172,6 +174,8 @@ impl Context {
             spreading: None,
             last_join: now,
             join_sent: Bytes::new(),
+            last_received: now,
+            carried: 0,
             sent: 0,
             running: now,
             paused: false,
@@ -180,7 +184,7 @@ impl Context {
             postponed: None,
             random: seed,
         };
-        if reserves {
+        if config.reserves {
             cx.reserve_anew();
         }
         cx.review_mode();
@@ -271,9 +275,20 @@ impl Context {
     pub(super) fn note_join(&mut self, join: &Join) {
         let node = join.system_from;
         if node != self.me {
-            self.note_stance(node, Stance::decode(join.header.encapsulated));
+            self.note_stance(node, Stance::decode(join.header.encapsulated & !DEAF));
         }
-        self.suspicions.hear(node, self.now, &self.timing);
+        let is_deaf = self.is_from_deaf(join);
+        self.arrivals.set_deaf(node, is_deaf, self.now);
+        if !is_deaf {
+            self.suspicions.hear(node, self.now, &self.timing);
+        }
+        if self.is_member(node) && !self.predates_ring(join) {
+            if is_deaf {
+                self.suspicions.add(node, self.now, Reason::Silent);
+            }
+            self.disputes
+                .on_join(join, self.me, &self.installed.members, self.now);
+        }
         if join.is_leave() {
             self.outsiders.leave(node);
         } else {
@@ -281,11 +296,23 @@ impl Context {
         }
     }
 
+    /// Returns true if a node is on the installed ring.
+    pub(super) fn is_member(&self, node: NodeId) -> bool {
+        self.installed.members.binary_search(&node).is_ok()
+    }
+
+    /// Returns true if a member sent this JOIN before the ring that we share. It was delayed, usually while a neighbour's address was
+    /// resolved.
+    pub(super) fn predates_ring(&self, join: &Join) -> bool {
+        self.is_member(join.system_from) && join.ring_seq < self.installed.ring_id.seq
+    }
+
     /// Declares a candidate failed. Returns true if it was not failed before.
     pub(super) fn fail(&mut self, node: NodeId) -> bool {
         let news = self.lists.add_failed(node);
         if news {
             self.outsiders.on_failed(node);
+            self.disputes.blame(node, self.now);
         }
         news
     }
@@ -405,7 +432,7 @@ impl Context {
         if to == Target::All {
             self.last_join = self.now;
         }
-        let join = Join {
+        let mut join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
                 encapsulated: self.stance().encode(),
@@ -417,7 +444,12 @@ impl Context {
             failed_list: failed.to_vec(),
         };
         self.join_sent = join.encode();
-        self.send(to, self.join_sent.clone());
+        if self.is_deaf() && !join.is_leave() {
+            join.header.encapsulated |= DEAF;
+            self.send(to, join.encode());
+        } else {
+            self.send(to, self.join_sent.clone());
+        }
     }
 
     pub(super) fn send_current_join(&mut self, to: Target) {
@@ -450,10 +482,7 @@ impl Context {
         let datagram = self.arena.finish(w);
         self.stats.mcast_tx += 1;
         self.sent = self.sent.wrapping_add(1);
-        self.output(Output::Transmit {
-            to: Target::All,
-            bytes: datagram.clone(),
-        });
+        self.publish(datagram.clone());
         Some(stored(&mcast, &datagram))
     }
 

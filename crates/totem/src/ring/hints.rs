@@ -75,13 +75,16 @@ impl Ring {
         let since = Instant::ZERO + now.since(Instant::ZERO + checked);
         self.cx.suspicions.add(node, since, Reason::Refused);
         match &mut self.phase {
-            Phase::Gather(phase) => phase.on_refused(&mut self.cx, node),
+            Phase::Gather(phase) => phase.void_agreement(&mut self.cx, node),
             _ => self.gather(GatherReason::Refused(node)),
         }
     }
 
     /// A new process of the node has answered.
     fn on_restarted(&mut self, node: NodeId) {
+        if self.cx.is_member(node) {
+            self.cx.disputes.break_away(node);
+        }
         if node != self.cx.me && self.ring_members().contains(&node) && self.cx.fail(node) {
             self.gather(GatherReason::Restarted(node));
         }

@@ -16,12 +16,15 @@ const CALLS_MAX: usize = 8;
 const UNANSWERED_MIN: u32 = 6;
 
 impl Context {
-    /// Asks the `unheard` for their JOIN, if silence is judged early. A call is a hold cancel, which corosync ignores while it gathers.
-    pub(super) fn call<'a>(&mut self, unheard: impl Iterator<Item = &'a NodeId>) {
-        if self.suspect_timeout().is_none() {
+    /// Asks nodes for their JOIN. A call is a hold cancel, which corosync ignores while it gathers. A patient ring only calls those
+    /// that have answered before.
+    pub(super) fn call(&mut self, mut called: Vec<NodeId>) {
+        if self.is_corosync() {
             return;
         }
-        let mut called: Vec<_> = unheard.copied().collect();
+        if self.suspect_timeout().is_none() {
+            called.retain(|&it| self.arrivals.last(it).is_some() && !self.stances.is_corosync(it));
+        }
         if called.len() > CALLS_MAX {
             // Those that are really gone must not take all turns.
             let first = self.next_random() % called.len() as u64;
@@ -35,8 +38,7 @@ impl Context {
 
     /// Answers a call with the last JOIN. A new one would tell from its ring sequence that this node has given up the commit token.
     pub(super) fn answer_call(&mut self, from: NodeId) {
-        let is_meant =
-            from != self.me && self.lists.is_proc(from) && self.suspect_timeout().is_some();
+        let is_meant = from != self.me && self.lists.is_proc(from) && !self.is_corosync();
         if is_meant && !self.is_disk_stuck(self.timing.consensus) && !self.join_sent.is_empty() {
             self.stats.memb_join_tx += 1;
             self.unicast(from, self.join_sent.clone());
@@ -53,7 +55,7 @@ impl Context {
     /// Pings the host of a candidate that this node waits for while it gathers, if that has gone quiet. Returns true once the node and
     /// its host have been silent for as long as it takes to lose a token.
     pub(super) fn is_lost(&mut self, node: NodeId) -> bool {
-        let is_member = self.installed.members.binary_search(&node).is_ok();
+        let is_member = self.is_member(node);
         let visit = self.visits.filter(|_| is_member).map(|it| it.accepted);
         let may_ask = self.pings_members(self.lists.proc().len()) && self.pings.may_judge(node);
         let Some(last) = self.arrivals.last_sign(node).max(visit).filter(|_| may_ask) else {

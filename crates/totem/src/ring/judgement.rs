@@ -7,7 +7,7 @@ use super::context::Context;
 use super::event::Event;
 use super::mode::{FailureDetection, Mode, Stance};
 use super::timers::Timer;
-use crate::NodeId;
+use crate::{Instant, NodeId};
 
 /// Deadlines double with each failed attempt to form a ring, at most this often. corosync's own are the limit anyway.
 const DOUBLINGS_MAX: u32 = 10;
@@ -62,9 +62,6 @@ impl Context {
     /// The ring has become patient: deadlines that were set early move to corosync's.
     fn withdraw_suspicions(&mut self) {
         self.suspicions.forget();
-        for &node in self.lists.failed() {
-            self.arrivals.accuse(node, self.now);
-        }
         self.timers.cancel(Timer::Suspicion);
         self.timers.cancel(Timer::Ping);
         if self.timers.is_set(Timer::TokenLoss) {
@@ -102,6 +99,11 @@ impl Context {
     /// Returns the time within which a node that is up and connected answers a JOIN.
     pub(super) fn usual_answer(&self) -> Duration {
         self.join_interval().max(self.pace.delay(self.now)) * 4
+    }
+
+    /// Returns true if a node that was heard or called at this time may still count as alive.
+    pub(super) fn is_recent(&self, at: Instant) -> bool {
+        self.now < at + (self.usual_answer() * 2).min(self.timing.consensus / 3)
     }
 
     /// Returns the time for answers to JOINs, given the time on a small, fast and quiet ring.

@@ -18,7 +18,9 @@ mod circulation;
 mod commit;
 mod config;
 mod context;
+mod deafness;
 mod detection;
+mod disputes;
 mod event;
 mod evidence;
 mod flow;
@@ -168,7 +170,10 @@ impl Ring {
                 self.cx
                     .drop_implausible("sender: another node uses this node's id");
             }
-            Ok(frame) => self.on_frame(frame, datagram, source),
+            Ok(frame) => {
+                self.cx.last_received = now;
+                self.on_frame(frame, datagram, source);
+            }
             Err(error) => {
                 self.cx.stats.malformed += 1;
                 self.cx.event(Event::Malformed(error));
@@ -465,6 +470,7 @@ impl Ring {
         if !self.cx.is_known(mcast.header.node) || !self.cx.is_known(from) {
             return self.cx.drop_unlisted(from);
         }
+        self.cx.carried = self.cx.carried.saturating_add(datagram.len());
         match &mut self.phase {
             Phase::Operational(phase) if mcast.ring_id == self.cx.ring_id => {
                 phase.on_message(from);
@@ -553,7 +559,7 @@ impl Ring {
             self.cx.answer_call(cancel.header.node);
         }
         if cancel.ring_id != self.cx.ring_id {
-            return;
+            return self.cx.on_foreign_call(cancel.header.node);
         }
         self.cx.pings.on_call(cancel.header.node);
         match &mut self.phase {

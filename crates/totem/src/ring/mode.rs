@@ -9,6 +9,9 @@ use core::fmt;
 
 use crate::NodeId;
 
+/// The bit beside the stance, in byte 4 of a JOIN, by which a node says that it receives nothing.
+pub(super) const DEAF: u8 = 0x20;
+
 /// The operator's choice: `totem.failure_detection`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]

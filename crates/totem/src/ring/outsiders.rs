@@ -26,6 +26,8 @@ pub(super) struct Outsiders {
     left_out: BTreeSet<NodeId>,
     /// Time of a node's last message from outside the ring, even if its attempts to join are ignored.
     last: BTreeMap<NodeId, Instant>,
+    /// When a node began to call without trying to join, or was last reported for it.
+    calling: BTreeMap<NodeId, Instant>,
     /// Number of pauses that a node got in a row, and the end of the last one.
     pauses: BTreeMap<NodeId, (u32, Instant)>,
 }
@@ -34,6 +36,20 @@ impl Outsiders {
     /// Records any message from outside the ring.
     pub(super) fn on_message(&mut self, node: NodeId, now: Instant) {
         self.last.insert(node, now);
+    }
+
+    /// Records a sign of life that is no attempt to join. Returns true each time that those have gone on for `period`.
+    pub(super) fn on_call(&mut self, node: NodeId, now: Instant, period: Duration) -> bool {
+        let goes_on = self
+            .last
+            .insert(node, now)
+            .is_some_and(|last| now < last + period);
+        let since = self.calling.entry(node).or_insert(now);
+        let is_due = goes_on && now >= *since + period;
+        if is_due || !goes_on {
+            *since = now;
+        }
+        is_due
     }
 
     /// Returns when a node was last heard from outside the ring.
@@ -81,6 +97,7 @@ impl Outsiders {
         listed: usize,
         (timing, rotation, join): (&Timing, Duration, Duration),
     ) -> Vec<NodeId> {
+        self.calling.clear();
         let called = core::mem::take(&mut self.called);
         let refused = core::mem::take(&mut self.refused);
         self.nodes.retain(|node, _| !members.contains(node));

@@ -74,6 +74,7 @@ impl Retrans {
 impl Recovery {
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit, mut hop: Hop) -> Self {
         cx.stats.recovery_entered += 1;
+        cx.carried = 0;
         cx.event(Event::Recovery(token.ring_id));
         hop.send_commit(cx, &mut token);
         cx.start(Timer::TokenLoss, cx.loss());
@@ -207,7 +208,7 @@ impl Recovery {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);
-            gather::learn(cx, join, &[].into());
+            gather::learn(cx, join, cx.now);
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInRecovery))
         })
     }

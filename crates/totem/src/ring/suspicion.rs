@@ -40,10 +40,6 @@ impl Suspicions {
         self.heard.get(&node).is_none_or(|&until| until <= now)
     }
 
-    pub(super) fn contains(&self, node: NodeId) -> bool {
-        self.suspects.contains_key(&node)
-    }
-
     pub(super) fn is_refused(&self, node: NodeId) -> bool {
         matches!(self.suspects.get(&node), Some((_, Reason::Refused)))
     }

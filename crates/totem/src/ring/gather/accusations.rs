@@ -1,27 +1,26 @@
 //! Decides whom to believe when a JOIN declares nodes failed.
+//!
+//! In Totem an accusation spreads at once: members adopt it, and the accused replies in kind. So one sick member can split the healthy
+//! ones. Here an accusation of a member that is alive is a *dispute*. The accuser gets time to take it back, and then one of the two
+//! has to go.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::time::Duration;
+use core::cmp::Ordering;
 
-use crate::NodeId;
 use crate::ring::Event;
 use crate::ring::context::Context;
 use crate::wire::Join;
+use crate::{Instant, NodeId};
 
-/// The number of chances to reinstate a member that a node gets before others decide; see [`culprit`].
-const QUEUED_REINSTATEMENTS: u32 = 4;
-
-/// Merges new information from a JOIN into our lists. Returns true if they changed.
+/// Merges new information from a JOIN into our lists. Returns true if they changed. This node has been asking for the JOINs of the
+/// others since `asked`.
 ///
 /// Three deviations from corosync ensure that this terminates. Failed lists sent before the last ring are ignored, and so are
 /// those of nodes that were not on our ring; consensus decides. Just after we installed a ring or reinstated a node, until
 /// `ignore_failures_until`, all are ignored, since their senders may not know our current state yet. They repeat their JOIN
-/// if it still applies. A fourth protects healthy members; see [`outranks`] and [`culprit`]. Nodes that have
-/// `agreed` may be silent because they have passed on a commit token.
-pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, agreed: &BTreeSet<NodeId>) -> bool {
+/// if it still applies.
+pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, asked: Instant) -> bool {
     let from = join.system_from;
-    let accused = join.failed_list.contains(&cx.me);
     if cx.lists.cover(&join.proc_list, &join.failed_list) || cx.lists.is_failed(from) {
         return false;
     }
@@ -34,25 +33,13 @@ pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, agreed: &BTreeSet<No
             news = true;
         }
     }
-    if !is_current(cx, join) && !join.is_leave() {
+    if (cx.predates_ring(join) || cx.now < cx.ignore_failures_until) && !join.is_leave() {
         return news;
     }
-    if accused {
-        // If a node considers us failed, we consider it failed too.
-        news |= !may_be_withdrawn(cx, join) && cx.fail(from);
-    } else if cx.installed.members.contains(&from) {
-        let is_disputed = |node: &NodeId| *node != from && is_live_member(cx, *node, agreed);
-        let disputed: Vec<_> = join
-            .failed_list
-            .iter()
-            .copied()
-            .filter(is_disputed)
-            .collect();
-        for &node in &join.failed_list {
-            if !outranks(cx, node, from) {
-                news |= culprit(cx, node, from, &disputed).is_some_and(|culprit| cx.fail(culprit));
-            }
-        }
+    if join.failed_list.contains(&cx.me) {
+        news |= reply(cx, join);
+    } else if cx.is_member(from) {
+        news |= adopt(cx, join, asked);
     }
     if let (true, Some(&leaver)) = (join.is_leave(), join.failed_list.last()) {
         cx.event(Event::Left(leaver));
@@ -60,69 +47,124 @@ pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, agreed: &BTreeSet<No
     news
 }
 
-/// Returns false if the failed list of this JOIN may be outdated.
-pub(super) fn is_current(cx: &Context, join: &Join) -> bool {
-    // Sent before the ring that we shared, so it was delayed, usually while resolving a neighbour's address.
-    let is_old = cx.installed.members.contains(&join.system_from)
-        && join.ring_seq < cx.installed.ring_id.seq;
-    !is_old && cx.now >= cx.ignore_failures_until
-}
-
-/// Returns true while a node that has declared this node failed gets time to reinstate it. In a large ring some node is likely to
-/// err, and replies in kind would spread faster than they are taken back. One that misses most nodes is at fault itself.
-fn may_be_withdrawn(cx: &mut Context, join: &Join) -> bool {
-    let is_slip = join.failed_list.len() * 2 < join.proc_list.len();
-    let applies = is_slip && cx.is_large() && !cx.mode.is_patient();
-    let grace = grace(cx).filter(|_| applies);
-    grace.is_some_and(|grace| cx.now < cx.arrivals.accuse(cx.me, cx.now) + grace)
-}
-
-/// Returns the time in which an accuser can reinstate a node. In a large ring, some are much slower than this node.
-fn grace(cx: &Context) -> Option<Duration> {
-    let own = cx.reinstate_after()? * QUEUED_REINSTATEMENTS;
-    let longest = cx.timing.consensus / 2;
-    Some(if cx.is_large() {
-        longest
+/// Declares a node failed that has declared this one failed, once it is unlikely to take that back. Returns true if it did.
+///
+/// A node that is left out replies to all at once. A corosync that saw a reply to one would adopt it, and never take that back.
+fn reply(cx: &mut Context, join: &Join) -> bool {
+    let (me, from) = (cx.me, join.system_from);
+    let is_outside = !cx.is_member(from) && cx.installed.members.len() * 2 <= cx.nodes.len();
+    let others: Vec<_> = if cx.is_corosync() || join.is_leave() {
+        Vec::new()
+    } else if is_outside && join.failed_list.len() * 2 < join.proc_list.len() {
+        let is_with_it = |node: &NodeId| !cx.is_member(*node) && !join.failed_list.contains(node);
+        join.proc_list.iter().copied().filter(is_with_it).collect()
+    } else if is_outvoted(cx, me) {
+        cx.disputes.accusers(me).collect()
+    } else if is_party(cx, from) && !is_due(cx, from, me) {
+        return false;
     } else {
-        own.min(longest)
-    })
+        Vec::new()
+    };
+    for node in others.into_iter().chain([from]) {
+        cx.fail(node);
+    }
+    true
 }
 
-/// Returns true if the word of `accuser` alone doesn't exclude `node`, a member that answered long before it.
-pub(super) fn outranks(cx: &Context, node: NodeId, accuser: NodeId) -> bool {
-    // corosync has started in place of a process that was already given up. It replies in kind, and never takes that back.
-    let is_reply = cx.stances.is_corosync(accuser) && cx.arrivals.accused(accuser).is_some();
-    !cx.is_corosync()
-        && node != cx.me
-        && cx.installed.members.contains(&node)
-        && (is_reply || cx.arrivals.precedes(node, accuser, cx.usual_answer()))
+/// Adopts a member's failed list as far as it is undisputed, and decides the first dispute that is due. Returns true if any node
+/// was declared failed.
+fn adopt(cx: &mut Context, join: &Join, asked: Instant) -> bool {
+    let from = join.system_from;
+    let mut news = false;
+    for &node in &join.failed_list {
+        let is_disputed = !cx.is_corosync()
+            && node != from
+            && is_party(cx, node)
+            && (answers(cx, node) || may_answer(cx, node, from, asked))
+            && !is_outvoted(cx, node);
+        if is_disputed {
+            cx.disputes.blame(node, cx.now);
+        } else {
+            news |= cx.fail(node);
+        }
+    }
+    let is_ripe = |node: &&NodeId| {
+        is_party(cx, from)
+            && is_party(cx, **node)
+            && answers(cx, **node)
+            && is_due(cx, from, **node)
+    };
+    if let Some(&node) = join.failed_list.iter().find(is_ripe) {
+        news |= cx.fail(loser(cx, from, node));
+    }
+    news
 }
 
-/// Returns true if a member is still a candidate, and it has `agreed` and isn't suspected since, or it or its host has just answered.
-fn is_live_member(cx: &Context, node: NodeId, agreed: &BTreeSet<NodeId>) -> bool {
-    let heard = cx.arrivals.last(node).max(cx.pings.answered(node));
-    let may_wait = agreed.contains(&node) && !cx.suspicions.contains(node);
-    (may_wait || heard.is_some_and(|at| cx.now < at + cx.usual_answer() * 2))
-        && cx.installed.members.contains(&node)
-        && cx.lists.is_candidate(node)
+/// Returns true if a node is a member and a candidate, and hasn't broken away. Only those have disputes.
+pub(super) fn is_party(cx: &Context, node: NodeId) -> bool {
+    cx.is_member(node) && cx.lists.is_candidate(node) && !cx.disputes.has_broken_away(node)
+}
+
+fn parties(cx: &Context) -> impl Iterator<Item = NodeId> {
+    cx.lists.candidates().filter(|node| is_party(cx, *node))
+}
+
+/// Returns true if most parties have declared a node failed.
+fn is_outvoted(cx: &Context, node: NodeId) -> bool {
+    let accusers = cx.disputes.accusers(node).filter(|by| is_party(cx, *by));
+    accusers.count() * 2 > parties(cx).count()
+}
+
+/// Returns true if a node has just sent a JOIN, and hears others.
+pub(super) fn answers(cx: &Context, node: NodeId) -> bool {
+    cx.arrivals.last(node).is_some_and(|at| cx.is_recent(at))
+        && cx.arrivals.deaf_since(node).is_none()
         && !cx.suspicions.is_refused(node)
 }
 
-/// Returns who has to go now that the member `accuser` has declared `node` failed; `None` for nobody yet. Of those it has declared
-/// failed, this node takes the `disputed` for alive.
-///
-/// A fast ring gives up on a node early, perhaps while its answer waits in a queue. So the accuser gets time to reinstate it. If it
-/// then still misses several members, the fault is its own. If it misses one, that goes: on a path that is broken in one direction,
-/// only the end that hears the other can tell when to call again.
-fn culprit(cx: &mut Context, node: NodeId, accuser: NodeId, disputed: &[NodeId]) -> Option<NodeId> {
-    let is_disputed = !cx.mode.is_patient() && disputed.contains(&node);
-    let Some(mut grace) = grace(cx).filter(|_| is_disputed) else {
-        return Some(node);
-    };
-    let since = cx.arrivals.accuse(node, cx.now);
-    if cx.arrivals.accused(accuser).is_some_and(|at| at < since) {
-        // It only replies in kind, so the first complaint is decided first.
-        grace += cx.usual_answer();
+/// Returns true if a silent node may still answer: its host just has, or it may have passed on a commit token, and is being called.
+fn may_answer(cx: &Context, node: NodeId, accuser: NodeId, asked: Instant) -> bool {
+    let since = cx.disputes.since(accuser, node).unwrap_or(cx.now);
+    let called = cx.arrivals.last(node).map(|_| asked.max(since));
+    let sign = called.max(cx.pings.answered(node));
+    sign.is_some_and(|at| cx.is_recent(at))
+        && cx.arrivals.deaf_since(node).is_none()
+        && !cx.suspicions.is_refused(node)
+}
+
+/// Returns true if `accuser` has had its time to reinstate `node`: twice what the slowest node takes. corosync never does, so its
+/// disputes only wait for the JOINs of the others.
+fn is_due(cx: &Context, accuser: NodeId, node: NodeId) -> bool {
+    let mut grace = cx.timing.consensus / 2;
+    if cx.reinstate_after().is_none() || cx.stances.is_corosync(accuser) {
+        grace = grace.min(cx.usual_answer());
     }
-    (cx.now >= since + grace).then_some(if disputed.len() > 1 { accuser } else { node })
+    let since = cx.disputes.since(accuser, node);
+    since.is_some_and(|since| cx.now >= since + grace)
+}
+
+/// Returns which of two live members has to go. The first difference decides:
+///
+/// 1. The accuser hears nobody, or was away: it answered long after the other.
+/// 2. The accuser is a corosync that only replies in kind, or repeats the word of a node that has broken away.
+/// 3. One has disputes with more members.
+/// 4. One was blamed first. On a path that is broken in one direction, that is the end which hears the other, and so can tell when
+///    to call again.
+fn loser(cx: &Context, accuser: NodeId, node: NodeId) -> NodeId {
+    let was_away = cx.arrivals.deaf_since(accuser).is_some()
+        || cx.arrivals.precedes(node, accuser, cx.usual_answer());
+    let first = cx.disputes.blamed_first(node, accuser);
+    let is_echo = cx.disputes.is_blamed_from_outside(node);
+    if was_away || (first == accuser || is_echo) && cx.stances.is_corosync(accuser) {
+        return accuser;
+    }
+    let opponents = |one| {
+        let all = parties(cx).filter(|other| cx.disputes.are_at_odds(one, *other));
+        all.filter(|other| answers(cx, *other)).count()
+    };
+    match opponents(accuser).cmp(&opponents(node)) {
+        Ordering::Greater => accuser,
+        Ordering::Less => node,
+        Ordering::Equal => first,
+    }
 }

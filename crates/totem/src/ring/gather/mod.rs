@@ -16,7 +16,7 @@ use super::timers::Timer;
 use crate::wire::{self, CommitEntry, Header, Join};
 use crate::{Instant, NodeId, RingId};
 pub(super) use accusations::learn;
-use accusations::{is_current, outranks};
+use accusations::{answers, is_party};
 
 /// Maximum number of consecutive reinstatements before the consensus timeout has to decide.
 const REINSTATEMENTS_MAX: u32 = 16;
@@ -73,10 +73,13 @@ impl Gather {
     }
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        if join.is_leave() {
-            self.heard.remove(&join.system_from);
-            self.failed_by.remove(&join.system_from);
-        } else {
+        // A fast ring takes a deaf node for a silent one.
+        let is_deaf = cx.is_from_deaf(join) && cx.suspect_timeout().is_some();
+        if is_deaf {
+            self.void_agreement(cx, join.system_from);
+        }
+        let is_answer = !join.is_leave() && !is_deaf;
+        if is_answer {
             self.note_first_answer(cx, join.system_from);
             self.heard.insert(join.system_from);
             cx.arrivals.on_join(join.system_from, cx.now);
@@ -89,18 +92,19 @@ impl Gather {
             {
                 cx.agreeing.insert(join.system_from);
             }
+        } else {
+            self.heard.remove(&join.system_from);
+            self.failed_by.remove(&join.system_from);
         }
         if cx.lists.equal(&join.proc_list, &join.failed_list) {
-            if !join.is_leave() && self.consensus.insert(join.system_from) {
+            if is_answer && self.consensus.insert(join.system_from) {
                 self.slowest = cx.now.since(self.began);
                 cx.postpone_join();
             }
             self.await_suspects(cx);
             return self.commit_if_agreed(cx);
         }
-        let news = learn(cx, join, &self.consensus)
-            | self.confirm_failed(cx, join)
-            | self.settle_dispute(cx, join);
+        let news = learn(cx, join, self.began) | self.confirm_failed(cx, join);
         news.then(|| self.enter_again(cx, join))
     }
 
@@ -161,30 +165,6 @@ impl Gather {
         news
     }
 
-    /// Decides between a member that was away and those that it has declared failed, although they were here: it is left out if
-    /// they still answer, and believed if they don't.
-    fn settle_dispute(&self, cx: &mut Context, join: &Join) -> bool {
-        let from = join.system_from;
-        let is_voter = cx.installed.members.contains(&from) && cx.lists.is_candidate(from);
-        if !is_voter || join.is_leave() || !is_current(cx, join) {
-            return false;
-        }
-        let mut disputed = join.failed_list.clone();
-        disputed.retain(|&node| cx.lists.is_candidate(node) && outranks(cx, node, from));
-        let is_recent = |at: Instant| cx.now < at + cx.usual_answer();
-        let mut answers = disputed.iter().filter_map(|&node| cx.arrivals.last(node));
-        if answers.any(is_recent) {
-            return cx.fail(from);
-        }
-        if is_recent(self.began) {
-            return false;
-        }
-        for &node in &disputed {
-            cx.fail(node);
-        }
-        !disputed.is_empty()
-    }
-
     /// Resolves a deadlock: all live nodes have answered, but their lists still differ because they declared each other failed at
     /// different times. Each node reinstates those it hears, and ignores failed lists until the other nodes have had time to do the
     /// same. If nodes really do not hear each other, the consensus timeout decides.
@@ -197,7 +177,9 @@ impl Gather {
             cx.start(Timer::Reinstate, reinstate_after);
             return None;
         }
-        let back = cx.lists.reinstate(&self.heard);
+        let mut alive = self.heard.clone();
+        alive.retain(|&node| answers(cx, node));
+        let back = cx.lists.reinstate(&alive);
         if back.is_empty() {
             cx.start(Timer::Reinstate, reinstate_after);
             let others_had_time = cx.now >= self.began + reinstate_after * 2;
@@ -206,7 +188,7 @@ impl Gather {
             cx.fail(outvoted);
             return Some(Phase::Gather(Self::enter(cx, GatherReason::Join)));
         }
-        cx.arrivals.acquit(&back);
+        cx.disputes.acquit(&back);
         cx.reinstated = back;
         cx.agreeing.clear();
         cx.reinstatements += 1;
@@ -265,19 +247,22 @@ impl Gather {
         Some(self.fail_missing(cx))
     }
 
+    /// Members that answer go last: they may only disagree about the others.
     fn fail_missing(&self, cx: &mut Context) -> Phase {
         cx.stats.consensus_timeouts += 1;
         cx.reinstatements = 0;
-        for node in cx.lists.proc().to_vec() {
-            if !self.consensus.contains(&node) {
-                cx.fail(node);
-            }
+        let candidates = cx.lists.candidates();
+        let missing = candidates.filter(|node| !self.consensus.contains(node));
+        let (live, others): (Vec<_>, Vec<_>) =
+            missing.partition(|&node| !cx.is_corosync() && is_party(cx, node) && answers(cx, node));
+        for node in if others.is_empty() { live } else { others } {
+            cx.fail(node);
         }
         Phase::Gather(Self::enter(cx, GatherReason::ConsensusTimeout))
     }
 
-    /// Handles a candidate whose host refuses datagrams: its earlier agreement is void.
-    pub(super) fn on_refused(&mut self, cx: &mut Context, node: NodeId) {
+    /// Handles a candidate that can't take a commit token, as it is deaf or its host refuses datagrams.
+    pub(super) fn void_agreement(&mut self, cx: &mut Context, node: NodeId) {
         self.consensus.remove(&node);
         self.await_suspects(cx);
     }
@@ -291,7 +276,15 @@ impl Gather {
             awaited.retain(|node| !self.consensus.contains(node));
         }
         awaited.retain(|&node| node != cx.me);
-        cx.call(awaited.iter().filter(|node| !self.heard.contains(node)));
+        let is_quiet = |at| cx.now >= at + cx.join_interval() * 2;
+        let is_called = |node: &NodeId| {
+            let is_awaited = awaited.binary_search(node).is_ok();
+            let is_wanted =
+                is_awaited && !self.consensus.contains(node) || cx.disputes.is_blamed(*node);
+            is_awaited && !self.heard.contains(node)
+                || is_wanted && cx.arrivals.last(*node).is_some_and(is_quiet)
+        };
+        cx.call(cx.lists.candidates().filter(is_called).collect());
         if cx.may_be_cut_off() {
             return cx.arrivals.forget_pings();
         }
@@ -418,12 +411,12 @@ impl Gather {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::super::{Cause, Output, Ring, RingConfig, Source};
     use super::*;
     use crate::wire::{Frame, Writer};
 
-    struct Silence;
+    pub(in crate::ring) struct Silence;
 
     impl Source for Silence {
         fn backlog(&self) -> u32 {
@@ -525,7 +518,11 @@ mod tests {
             node.ring.set_need(node.now, Some(Cause::Program));
             assert_eq!(node.hears(1000, &[(2, ids([]))]), None);
             node.hears(250, &joins[..joins.len() - 1]);
-            node.hears(250, joins);
+            for _ in 0..50 {
+                if node.ring.cx.lists.failed().is_empty() {
+                    node.hears(50, joins);
+                }
+            }
             assert_eq!(node.ring.cx.lists.failed(), failed);
         }
     }
@@ -553,7 +550,7 @@ mod tests {
     fn outdated_failed_list_is_ignored() {
         let mut node = Node::new();
         node.ring.cx.installed.members = ids([1, 2, 3]);
-        let old = [(2, ids([1])), (3, ids([]))];
+        let old = [(2, ids([1, 3])), (3, ids([]))];
         for (seq, failed) in [(2, ids([])), (1, ids([2]))] {
             node.ring.cx.installed.ring_id.seq = seq;
             node.hears(200, &old);

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::arrivals::Arrivals;
 use super::circulation::{Circulation, FailedToReceive};
 use super::context::{Context, Installed, stored};
+use super::disputes::Disputes;
 use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
@@ -72,14 +73,8 @@ impl Operational {
         cx.event(Event::Operational(ring_id));
 
         let failed = cx.lists.failed();
-        let (listed, times) = (
-            cx.nodes.len(),
-            (
-                &cx.configured,
-                cx.pace.usual_delay(cx.now),
-                cx.join_interval(),
-            ),
-        );
+        let (listed, delay) = (cx.nodes.len(), cx.pace.usual_delay(cx.now));
+        let times = (&cx.configured, delay, cx.join_interval());
         let rejected = cx
             .outsiders
             .on_ring(cx.now, &members, failed, listed, times);
@@ -88,6 +83,7 @@ impl Operational {
         }
         cx.lists.reset(&members);
         cx.arrivals = Arrivals::default();
+        cx.disputes = Disputes::default();
         cx.ignore_failures_until = cx.now + cx.timing.join;
         (cx.reinstatements, cx.failed_attempts) = (0, 0);
         cx.stances.on_ring(&members);
@@ -202,7 +198,9 @@ impl Operational {
                 system_from: cx.me,
                 ring_id: cx.ring_id,
             };
-            cx.multicast(frame.encode());
+            let datagram = frame.encode();
+            cx.loopback.push_back(datagram.clone());
+            cx.publish(datagram);
         }
     }
 
@@ -249,8 +247,7 @@ impl Operational {
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let from = join.system_from;
-        let known_before = cx.installed.members.contains(&from) && join.ring_seq < cx.ring_id.seq;
-        if known_before || join.failed_list.contains(&cx.me) {
+        if cx.predates_ring(join) || join.failed_list.contains(&cx.me) {
             return None;
         }
         if join.is_leave() {
@@ -258,7 +255,7 @@ impl Operational {
         } else if self.puts_off(cx, from) {
             return None;
         }
-        let reason = if gather::learn(cx, join, &[].into()) {
+        let reason = if gather::learn(cx, join, cx.now) {
             GatherReason::Join
         } else {
             GatherReason::JoinWhileOperational

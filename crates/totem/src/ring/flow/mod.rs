@@ -1,5 +1,8 @@
 //! Flow control: limits how many packets are sent per token visit.
 
+mod budget;
+
+pub(super) use self::budget::Budget;
 use super::timing::Timing;
 use crate::wire::Token;
 
@@ -58,7 +61,8 @@ impl Flow {
     /// A burst is announced as `max_messages`. Otherwise, corosync would leave the whole window to this node.
     pub(super) fn account(&mut self, timing: &Timing, token: &mut Token, sent: u32, waiting: u32) {
         let sent = sent.min(timing.max_messages);
-        token.fcc = token.fcc.wrapping_add(sent).wrapping_sub(self.sent);
+        // A corrected token lacks the share of the previous visit.
+        token.fcc = token.fcc.saturating_sub(self.sent).saturating_add(sent);
         token.backlog = token
             .backlog
             .wrapping_add(waiting)

@@ -1,0 +1,139 @@
+//! Members that are still heard, but hear nothing, hear only some, or hear late.
+
+use std::time::Duration;
+
+use ringwright_node::{Event, NodeId, ring};
+use ringwright_sims::Cluster;
+use ringwright_sims::script::{Link, Store};
+use ringwright_totem::wire::Kind;
+
+use crate::large::{assert_together, idle, without};
+use crate::patience::{conf, settings};
+
+const FAST: &str = "transport: udpu";
+const PATIENT: &str = "transport: udpu\ntoken: 1000";
+
+/// Node 1 is the representative.
+#[test]
+fn a_deaf_member_costs_no_consensus_timeout() {
+    for (nodes, deaf) in [(8, &[4][..]), (8, &[1]), (8, &[2, 5, 8]), (20, &[9])] {
+        let mut c = idle(settings(&conf(nodes, FAST), &[], 1));
+        let (all, healthy) = (without(nodes, &[]), without(nodes, deaf));
+        let no_pings = Link {
+            ping_loss: 1000,
+            ..Link::default()
+        };
+        c.link(&all, &all, no_pings).pass(Duration::from_secs(3));
+        let took = c.cut_one_way(&all, deaf).until_ring_of(&healthy);
+        assert!(took < Duration::from_secs(5), "{deaf:?}: {took:?}");
+    }
+}
+
+#[test]
+fn a_deaf_node_that_is_alone_leaves_the_ring_in_peace_and_is_reported() {
+    for (totem, corosync) in [(FAST, &[][..]), (PATIENT, &[]), (PATIENT, &[2])] {
+        let mut c = idle(settings(&conf(3, totem), corosync, 1));
+        c.cut_one_way(&[1, 2], &[3]).until_ring_of(&[1, 2]);
+        let rings = c.pass(Duration::from_secs(8)).rings(1).len();
+        c.multicast(3, 20);
+        c.pass(Duration::from_secs(15));
+        assert_eq!(c.rings(1).len(), rings, "{totem}, {corosync:?}");
+        let apart = Event::Ring(ring::Event::Apart(NodeId(3)));
+        assert!(c.emitted(1, |event| *event == apart));
+        assert!(c.heal().until_one_ring() < Duration::from_secs(1));
+    }
+}
+
+#[test]
+fn lone_nodes_that_have_long_heard_nothing_find_each_other() {
+    for corosync in [&[][..], &[2]] {
+        let mut c = idle(settings(&conf(2, PATIENT), corosync, 1));
+        c.isolate(&[1]).pass(Duration::from_secs(10));
+        assert!(c.heal().until_one_ring() < Duration::from_secs(1));
+    }
+}
+
+#[test]
+fn a_member_that_misses_two_others_goes_itself() {
+    for (totem, corosync) in [(FAST, &[][..]), (PATIENT, &[]), (PATIENT, &[4])] {
+        for missed in [[2, 3], [3, 6], [1, 3]] {
+            let mut c = idle(settings(&conf(7, totem), corosync, 1));
+            c.cut_one_way(&missed, &[4])
+                .until_ring_of(&without(7, &[4]));
+            c.pass(Duration::from_secs(15));
+            assert_together(&c, 7, &[4], 1);
+        }
+    }
+}
+
+#[test]
+fn a_member_that_restarts_and_misses_another_goes_itself() {
+    for totem in [FAST, PATIENT] {
+        let mut c = idle(settings(&conf(5, totem), &[], 1));
+        c.crash(4).cut_one_way(&[2], &[4]).start(4, Store::Kept);
+        c.pass(Duration::from_secs(20));
+        assert_together(&c, 5, &[4], 1);
+    }
+}
+
+#[test]
+fn a_late_message_is_not_resent_at_every_visit() {
+    let mut c = idle(settings(&conf(5, FAST), &[], 1));
+    let late = Link {
+        late_len: 400,
+        late: Duration::from_secs(1),
+        ..Link::default()
+    };
+    let before = c.link(&[1, 2, 3, 4], &[5], late).world().traffic();
+    c.multicast(1, 1000);
+    for _ in 0..100 {
+        c.pass(Duration::from_millis(10)).multicast(2, 20);
+    }
+    c.until_settled();
+    let sent = (c.world().traffic() - before).amount(Kind::Mcast).datagrams;
+    assert!(sent < 2000, "{sent}");
+}
+
+/// Hardly any copy of it arrives with all of its fragments.
+#[test]
+fn a_long_message_over_lossy_paths_does_not_hold_up_the_ring() {
+    for (from, to) in [
+        (&[3][..], &[1, 2][..]),
+        (&[1, 2], &[3]),
+        (&[1, 2, 3], &[1, 2, 3]),
+    ] {
+        let mut c = idle(settings(&conf(3, "token: 3000"), &[], 1));
+        let lossy = Link {
+            loss: 200,
+            ..Link::default()
+        };
+        c.link(from, to, lossy).multicast(from[0], 60_000);
+        let took = c.until_settled();
+        assert!(took < Duration::from_secs(5), "{from:?}: {took:?}");
+    }
+}
+
+/// Flow control by packets alone would put several seconds of messages in front of the token.
+#[test]
+fn a_backlog_on_narrow_links_costs_no_ring() {
+    let short = "token: 1000\ntoken_coefficient: 50";
+    for (nodes, totem, senders, each) in [
+        (8, short, 8, 3),
+        (3, short, 1, 30),
+        (5, short, 5, 8),
+        (3, "", 3, 8),
+    ] {
+        let mut c = idle(settings(&conf(nodes, totem), &[], 1));
+        let all = without(nodes, &[]);
+        let narrow = Link {
+            rate: 2000,
+            ..Link::default()
+        };
+        let rings = c.link(&all, &all, narrow).rings(1).len();
+        for &node in all[..senders].iter().cycle().take(senders * each) {
+            c.multicast(node, 60_000);
+        }
+        c.until_settled();
+        assert_eq!(c.rings(1).len(), rings, "{senders} of {nodes}, {totem}");
+    }
+}
