@@ -37,7 +37,7 @@ fn packets(lane: &mut SendQueue, arena: &mut Arena, payload: &Bytes, mut take: i
     }
     while let Some(room) = lane.room_for_next() {
         let mut w = arena.writer(room);
-        lane.write_next(&mut w);
+        lane.write_next(&mut w, usize::MAX);
         take(arena.finish(w));
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ringwright_node::manager::Event;
 use ringwright_node::ring::{Cause, Mode, PhaseName};
 use ringwright_sims::narrate::{Detail, story};
-use ringwright_sims::script::{Store, Verb};
+use ringwright_sims::script::{Link, Store, Verb};
 use ringwright_sims::{Cluster, Settings, Step, World};
 
 use super::{ADDRESS, actions, configuration, fencings, n, start};
@@ -330,4 +330,29 @@ fn a_suspended_owner_gives_way_when_it_returns() {
 fn sticky(resource: &str) -> String {
     let meta = r#"<meta_attributes id="m"><nvpair id="s" name="resource-stickiness" value="100"/></meta_attributes>"#;
     resource.replace("</primitive>", &format!("{meta}</primitive>"))
+}
+
+#[test]
+fn a_burst_on_narrow_links_outlasts_no_lease() {
+    for totem in ["transport: knet", "transport: udpu"] {
+        for (senders, len, count) in [
+            (&[1][..], 200_000, 1),
+            (&[2], 3000, 60),
+            (&[1, 2, 3], 60_000, 6),
+        ] {
+            let mut c = running(managed(3, totem, &[]));
+            let narrow = Link {
+                rate: 2000,
+                ..Link::default()
+            };
+            c.link(&[1, 2, 3], &[1, 2, 3], narrow);
+            for _ in 0..2 {
+                for &node in senders.iter().cycle().take(count) {
+                    c.multicast(node, len);
+                }
+                c.pass(secs(4));
+            }
+            assert_held(&c);
+        }
+    }
 }

@@ -32,11 +32,11 @@ impl Source for SendQueues {
         self.current().room_for_next()
     }
 
-    fn write_next(&mut self, w: &mut Writer) {
+    fn write_next(&mut self, w: &mut Writer, max: usize) {
         if self.synchronising {
-            self.sync.write_next(w);
+            self.sync.write_next(w, max);
         } else {
-            self.normal.write_next(w);
+            self.normal.write_next(w, max);
         }
     }
 }

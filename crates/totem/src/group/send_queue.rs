@@ -162,19 +162,19 @@ impl SendQueue {
         (!self.is_empty()).then_some(self.net_mtu())
     }
 
-    /// Writes the next packet, if anything is queued.
-    pub fn write_next(&mut self, w: &mut Writer) {
+    /// Writes the next packet, if anything is queued. Its pieces take at most `max` bytes.
+    pub fn write_next(&mut self, w: &mut Writer, max: usize) {
         if core::mem::take(&mut self.cut_off) {
             self.discard_packet().write(w);
         } else if !self.messages.is_empty() {
-            self.pack(w);
+            self.pack(w, max.clamp(PIECE_OVERHEAD + 1, self.room));
         }
     }
 
-    fn pack(&mut self, w: &mut Writer) {
+    fn pack(&mut self, w: &mut Writer, max: usize) {
         let continuation = if self.sent > 0 { self.fragment } else { 0 };
         let mut fragmented = 0;
-        if self.plan_pieces() {
+        if self.plan_pieces(max) {
             let continues = self.sent > 0 && self.lengths.len() == 1;
             self.fragment = if continues {
                 next_fragment(self.fragment)
@@ -197,9 +197,9 @@ impl SendQueue {
     }
 
     /// Sets the lengths of the next packet's pieces. Returns true if the last one doesn't end its message.
-    fn plan_pieces(&mut self) -> bool {
+    fn plan_pieces(&mut self, max: usize) -> bool {
         self.lengths.clear();
-        let (mut room, mut sent) = (self.room, self.sent);
+        let (mut room, mut sent) = (max, self.sent);
         for message in &self.messages {
             let rest = message.len() - core::mem::take(&mut sent);
             if rest + PIECE_OVERHEAD <= room {
@@ -207,7 +207,7 @@ impl SendQueue {
                 self.lengths.push(rest);
                 continue;
             }
-            let fits_next = rest + PIECE_OVERHEAD <= self.room;
+            let fits_next = rest + PIECE_OVERHEAD <= max;
             if fits_next || room <= PIECE_OVERHEAD {
                 break;
             }
@@ -250,7 +250,7 @@ mod tests {
 
     fn next_packet(queue: &mut SendQueue) -> Option<Bytes> {
         let mut w = Writer::with_capacity(queue.room_for_next()?);
-        queue.write_next(&mut w);
+        queue.write_next(&mut w, usize::MAX);
         Some(w.finish())
     }
 

@@ -9,7 +9,7 @@ use super::Source;
 use super::commit::Hop;
 use super::context::Context;
 use super::event::Event;
-use super::flow::{Budget, Flow};
+use super::flow::{Budget, Flow, Rotation};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
@@ -122,10 +122,7 @@ impl Circulation {
     }
 
     fn note_load(&mut self, cx: &mut Context, token: &Token) {
-        let (carried, rotation) = (
-            core::mem::take(&mut cx.carried),
-            cx.now.since(self.accepted),
-        );
+        let carried = core::mem::take(&mut cx.carried);
         let is_empty = carried == 0 && Seq(token.seq) == self.last_seq;
         self.empty_visits = if is_empty {
             self.empty_visits.saturating_add(1)
@@ -133,7 +130,20 @@ impl Circulation {
             0
         };
         if token.floor.is_some() {
-            self.budget.renew(carried, rotation, cx.timing.token);
+            let (length, rest) = (cx.now.since(self.accepted), self.resting(cx));
+            let mut target = cx.timing.token / 4;
+            if !cx.mode.is_patient() {
+                // The leases of a fast ring last only a few rests.
+                target = target.min(cx.timing.rest() + self.budget.distance());
+            }
+            self.budget.renew(
+                Rotation {
+                    carried,
+                    length,
+                    rest,
+                },
+                target,
+            );
         } else {
             // corosync would use up whatever this node leaves.
             self.budget = Budget::default();
@@ -330,7 +340,8 @@ impl Circulation {
         let mut sent = 0;
         while sent < max.min(self.spare)
             && self.budget.has_room()
-            && let Some(message) = cx.multicast_message(seq.next(), encapsulated, source)
+            && let Some(message) =
+                cx.multicast_message(seq.next(), encapsulated, source, self.budget.packet_max())
         {
             self.spend(cx, &message.datagram);
             *seq = seq.next();
@@ -399,6 +410,7 @@ impl Circulation {
 
     /// Forwards the token, or holds it for a while if no node has anything to send.
     pub(super) fn forward(&mut self, cx: &mut Context, mut token: Token) {
+        self.budget.end_visit();
         token.token_seq = token.token_seq.wrapping_add(1);
         self.hop.since = cx.now;
         // The allowance for process pauses is added to the token's rest.

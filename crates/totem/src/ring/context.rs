@@ -466,6 +466,7 @@ impl Context {
         seq: Seq,
         encapsulated: u8,
         source: &mut dyn Source,
+        max: usize,
     ) -> Option<Stored> {
         let room = source.room_for_next()?;
         let mcast = Mcast::new(
@@ -478,7 +479,7 @@ impl Context {
         );
         let mut w = self.arena.writer(MCAST_HEADER_LEN + room);
         mcast.write_head(&mut w);
-        source.write_next(&mut w);
+        source.write_next(&mut w, max);
         let datagram = self.arena.finish(w);
         self.stats.mcast_tx += 1;
         self.sent = self.sent.wrapping_add(1);

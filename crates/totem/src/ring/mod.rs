@@ -126,8 +126,8 @@ pub trait Source {
     fn backlog(&self) -> u32;
     /// Returns the maximum size of the next packet, or `None` if there is none.
     fn room_for_next(&self) -> Option<usize>;
-    /// Writes the next packet, if there is one.
-    fn write_next(&mut self, w: &mut Writer);
+    /// Writes the next packet, if there is one, with at most `max` bytes of messages if those can be split.
+    fn write_next(&mut self, w: &mut Writer, max: usize);
 }
 
 /// The ring protocol of one node.

@@ -55,7 +55,7 @@ impl Source for Retrans {
         self.0.front().map(|(_, datagram)| datagram.len())
     }
 
-    fn write_next(&mut self, w: &mut Writer) {
+    fn write_next(&mut self, w: &mut Writer, _: usize) {
         if let Some((_, datagram)) = self.0.pop_front() {
             w.bytes(&datagram);
         }

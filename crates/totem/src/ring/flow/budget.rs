@@ -1,40 +1,98 @@
-//! Limits the bytes of a rotation to what the network carries in a third of the token's timeout.
+//! Limits the bytes of a rotation, so that the token doesn't wait long behind them.
 //!
-//! Totem counts packets, but over knet one may have 64 KiB. On a narrow link a backlog then delays the token beyond its timeout, and
-//! again in each recovery. The remedy is that of the timed token (Grow, 1982): a member only sends as much as the token is early.
+//! Totem counts packets, but over knet one may have 64 KiB. On a narrow link a burst then outlasts a lease, and a backlog outlasts the
+//! token's timeout, again in each recovery. The remedy is that of the timed token (Grow, 1982): a member only sends as much as the token
+//! is early.
 
 use core::time::Duration;
 
 /// A rotation may always carry this many bytes, and so may the first of a ring.
-const BYTES_MIN: usize = 48 << 10;
+const BYTES_MIN: usize = 16 << 10;
+
+/// Fewer bytes say more about the distance than about the rate. No packet is cut shorter.
+const BUSY_MIN: usize = BYTES_MIN / 2;
+
+/// A rotation only shows that so many times its bytes would fit.
+const GROWTH_MAX: usize = 16;
+
+/// What happened between two visits.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::ring) struct Rotation {
+    /// Bytes that all members together have sent.
+    pub(in crate::ring) carried: usize,
+    pub(in crate::ring) length: Duration,
+    /// The token may have rested for so long.
+    pub(in crate::ring) rest: Duration,
+}
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Budget {
-    /// Bytes that a rotation can carry, going by the last one that was busy.
+    /// The lengths of the last two rotations that neither were busy nor rested.
+    light: [Duration; 2],
+    /// Bytes that this node has sent since the token left. They may delay this rotation or the next.
+    behind: usize,
+    /// Those of the last rotation, and its delay.
+    pending: (usize, Duration),
+    /// Bytes that a rotation can carry.
     capacity: usize,
     /// Bytes that this node may still send before the next visit; `None` if there is no limit.
     left: Option<usize>,
 }
 
 impl Budget {
-    /// Begins a visit, after a `rotation` in which all members together have sent `carried` bytes.
-    pub(in crate::ring) fn renew(&mut self, carried: usize, rotation: Duration, token: Duration) {
-        // Fewer bytes say more about the distance than about the rate.
-        if carried >= BYTES_MIN / 2 {
-            let bytes = carried as u128 * (token / 3).as_micros() / rotation.as_micros().max(1);
-            self.capacity = usize::try_from(bytes).unwrap_or(usize::MAX);
+    /// Returns the length of a rotation without load.
+    pub(in crate::ring) fn distance(&self) -> Duration {
+        self.light[0].min(self.light[1])
+    }
+
+    /// Begins a visit. Messages should lengthen a rotation by no more than `target`.
+    pub(in crate::ring) fn renew(&mut self, rotation: Rotation, target: Duration) {
+        let Rotation {
+            carried,
+            length,
+            rest,
+        } = rotation;
+        let queued = length.saturating_sub(self.distance());
+        let (bytes, earlier) = core::mem::take(&mut self.pending);
+        if self.behind > 0 {
+            self.pending = (self.behind, queued);
+        }
+        let load = carried.saturating_sub(self.behind).saturating_add(bytes);
+        if load >= BUSY_MIN {
+            let fits = load as u128 * target.as_micros() / (earlier + queued).as_micros().max(1);
+            let most = load.saturating_mul(GROWTH_MAX);
+            let fits = usize::try_from(fits).map_or(most, |fits| fits.min(most));
+            let is_late = queued > target + rest;
+            self.capacity = if is_late {
+                fits
+            } else {
+                fits.max(self.capacity)
+            };
+        } else if carried < BUSY_MIN && rest.is_zero() {
+            self.light = [self.light[1], length];
         }
         self.left = Some(self.capacity.max(BYTES_MIN).saturating_sub(carried));
     }
 
-    /// Returns true if another packet may be sent, however long.
+    /// Returns true if another packet may be sent.
     pub(in crate::ring) fn has_room(&self) -> bool {
         self.left != Some(0)
     }
 
+    /// Returns the bytes that a new packet should have at most.
+    pub(in crate::ring) fn packet_max(&self) -> usize {
+        self.left.map_or(usize::MAX, |left| left.max(BUSY_MIN))
+    }
+
     pub(in crate::ring) fn spend(&mut self, bytes: usize) {
         self.left = self.left.map(|left| left.saturating_sub(bytes));
+        self.behind = self.behind.saturating_add(bytes);
+    }
+
+    /// The token leaves, after all that was sent so far.
+    pub(in crate::ring) fn end_visit(&mut self) {
+        self.behind = 0;
     }
 }
 
@@ -45,19 +103,25 @@ mod tests {
     #[test]
     fn a_member_sends_as_much_as_the_token_is_early() {
         let mut budget = Budget::default();
-        for (carried, millis, left) in [
-            (0, 1, BYTES_MIN),
-            (100_000, 100, 400_000),
-            (0, 900, 500_000),
-            (100_000, 500, 0),
-            (40_000, 900, BYTES_MIN - 40_000),
+        for (case, carried, millis, left) in [
+            ("new", 0, [40, 0], BYTES_MIN),
+            ("a pause is no distance", 0, [900, 0], BYTES_MIN),
+            ("far, but wide", 10_000, [40, 0], 150_000),
+            ("early", 100_000, [60, 0], 400_000),
+            ("a rest is no queue", 10_000, [200, 100], 490_000),
+            ("late", 100_000, [240, 0], 0),
+            ("drained", 0, [40, 0], 50_000),
         ] {
+            let [length, rest] = millis.map(Duration::from_millis);
             budget.renew(
-                carried,
-                Duration::from_millis(millis),
-                Duration::from_millis(1500),
+                Rotation {
+                    carried,
+                    length,
+                    rest,
+                },
+                Duration::from_millis(100),
             );
-            assert_eq!(budget.left, Some(left), "{carried} bytes in {millis} ms");
+            assert_eq!(budget.left, Some(left), "{case}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 mod budget;
 
-pub(super) use self::budget::Budget;
+pub(super) use self::budget::{Budget, Rotation};
 use super::timing::Timing;
 use crate::wire::Token;
 

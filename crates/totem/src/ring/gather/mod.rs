@@ -427,7 +427,7 @@ pub(super) mod tests {
             None
         }
 
-        fn write_next(&mut self, _: &mut Writer) {}
+        fn write_next(&mut self, _: &mut Writer, _: usize) {}
     }
 
     fn ids<const N: usize>(ids: [u32; N]) -> Vec<NodeId> {

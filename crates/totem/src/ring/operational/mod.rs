@@ -385,5 +385,5 @@ impl Source for Muted<'_> {
         None
     }
 
-    fn write_next(&mut self, _: &mut Writer) {}
+    fn write_next(&mut self, _: &mut Writer, _: usize) {}
 }
