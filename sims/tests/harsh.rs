@@ -37,6 +37,12 @@ fn a_deaf_member_has_no_other_excluded() {
     }
 }
 
+/// A member pauses in the last rotations of recovery. Some give the token up, just as it reaches the others.
+#[test]
+fn members_that_await_the_last_token_still_answer_in_time() {
+    harsh::<Step>(0x5bbf, None);
+}
+
 #[test]
 fn a_seed_gives_one_run_of_the_production_loop() {
     assert_eq!(harsh::<Turmoil>(1, Some(3)), harsh::<Turmoil>(1, Some(3)));

@@ -2,6 +2,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
 
@@ -39,6 +40,8 @@ pub(super) struct Recovery {
     install_seq: Seq,
     /// Consecutive visits at which all members had received it.
     rotations: u32,
+    /// The shortest time between two visits.
+    quickest: Duration,
 }
 
 /// Old messages to be sent on the new ring.
@@ -96,6 +99,7 @@ impl Recovery {
             retrans_flg_clear: 0,
             install_seq: Seq(0),
             rotations: 0,
+            quickest: cx.timing.token,
         }
     }
 
@@ -119,6 +123,9 @@ impl Recovery {
 
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
+        if let Some(previous) = cx.visits.and_then(|it| it.previous) {
+            self.quickest = self.quickest.min(cx.now.since(previous));
+        }
         // The token passes all members before any installs the ring, so it only keeps the floor if all of them agree.
         token.floor = token.floor.filter(|_| cx.timing.has_floor);
         self.circulation.exchange(
@@ -193,12 +200,9 @@ impl Recovery {
     /// Returns true if other members may have installed the ring, and the token with which this node does so should be on its way.
     /// A JOIN of theirs may overtake it, and is repeated.
     fn awaits_last_token(&self, cx: &Context) -> bool {
-        let is_due = |visits: Visits| {
-            let rotation = visits
-                .accepted
-                .since(visits.previous.unwrap_or(visits.accepted));
-            cx.now < visits.accepted + cx.timing.join.max(rotation * 2)
-        };
+        // A member's pause must not lengthen this wait, or the others would take this node for dead.
+        let wait = cx.timing.join.max(self.quickest * 2);
+        let is_due = |visits: Visits| cx.now < visits.accepted + wait;
         !cx.is_corosync() && self.retrans_flg_clear >= 3 && cx.visits.is_some_and(is_due)
     }
 
@@ -260,6 +264,7 @@ mod tests {
             retrans_flg_clear: 0,
             install_seq: Seq(0),
             rotations: 0,
+            quickest: Duration::ZERO,
         };
         let mut token = Token {
             ring_id: cx.ring_id,
