@@ -46,9 +46,9 @@ pub(super) struct Pace {
     noted: Instant,
     /// Last visit and ring of a token that was declared lost.
     alarm: Option<(Instant, RingId)>,
-    /// The time of a rotation without the token's rest, and that of the last one.
+    /// The time of a rotation without the token's rest, and that of the last two.
     transit: Peak,
-    last_transit: Duration,
+    last_transits: [Duration; 2],
     /// How late this process handles its timers.
     lateness: Peak,
     /// The same without single pauses.
@@ -65,8 +65,15 @@ impl Pace {
 
     /// Records a rotation without the token's rest. A single slow one is a pause or a loss; two in a row show the ring's speed.
     pub(super) fn note_transit(&mut self, now: Instant, transit: Duration) {
-        let before = core::mem::replace(&mut self.last_transit, transit);
+        let before = self.last_transits[1];
+        self.last_transits = [before, transit];
         self.transit.note(now, transit.min(before));
+    }
+
+    /// Only quicker rotations let a slow one be forgotten. The members are no nearer for having long been without a ring.
+    fn transit(&self, now: Instant) -> Duration {
+        let [before, last] = self.last_transits;
+        self.transit.get(now).max(before.min(last))
     }
 
     /// Records that a timer was handled this late.
@@ -90,12 +97,12 @@ impl Pace {
 
     /// Returns how long an answer from any member may take. No round trip is longer than a rotation.
     pub(super) fn delay(&self, now: Instant) -> Duration {
-        self.transit.get(now) + self.lateness.get(now)
+        self.transit(now) + self.lateness.get(now)
     }
 
     /// Returns the same as `delay`, without single pauses of this process.
     pub(super) fn usual_delay(&self, now: Instant) -> Duration {
-        self.transit.get(now) + self.usual_lateness(now)
+        self.transit(now) + self.usual_lateness(now)
     }
 
     /// Records that the token of a ring, last seen at `last`, was declared lost.
@@ -179,6 +186,8 @@ mod tests {
         pace.note_transit(at(1), second);
         assert_eq!(pace.delay(at(1)), Duration::ZERO);
         pace.note_transit(at(2), second);
+        assert_eq!(pace.delay(at(100)), second, "no token since");
+        pace.note_transit(at(2), Duration::ZERO);
         let delays = [2, 31, 33, 63].map(|secs| pace.delay(at(secs)));
         assert_eq!(delays, [second, second, second / 2, Duration::ZERO]);
     }
