@@ -93,10 +93,12 @@ mod tests {
     fn only_retransmissions_share_numbers_and_not_for_ever() {
         let numbers = |message: &[u8]| {
             let mut resent = Resent::default();
-            Vec::from_iter((1..=11).map(|fresh| resent.number(message, 100, fresh)))
+            (1..=11)
+                .map(|fresh| resent.number(message, 100, fresh))
+                .collect::<Vec<_>>()
         };
         assert_eq!(numbers(&ordered(0)), [1, 2, 2, 2, 2, 2, 2, 2, 2, 10, 10]);
-        assert_eq!(numbers(&[7; 500]), Vec::from_iter(1..=11));
+        assert_eq!(numbers(&[7; 500]), (1..=11).collect::<Vec<_>>());
     }
 
     #[test]

@@ -143,6 +143,7 @@ impl Circulation {
                     rest,
                 },
                 target,
+                cx.lists.proc().len(),
             );
         } else {
             // corosync would use up whatever this node leaves.

@@ -186,10 +186,14 @@ impl Recovery {
     pub(super) fn store(&mut self, cx: &mut Context, mcast: &Mcast, datagram: &Bytes) {
         match self.window.insert(Seq(mcast.seq), stored(mcast, datagram)) {
             Insert::New if mcast.header.encapsulated == ENCAPSULATED => {
-                if let Ok(Frame::Mcast(old)) = Frame::decode(&mcast.payload)
-                    && old.ring_id == cx.installed.ring_id
-                {
-                    self.retrans.remove(Seq(old.seq));
+                match Frame::decode(&mcast.payload) {
+                    Ok(Frame::Mcast(old)) if old.ring_id == cx.installed.ring_id => {
+                        self.retrans.remove(Seq(old.seq));
+                        // It is kept even if this recovery fails, so that the next one has less to do.
+                        cx.store_installed(&old, &mcast.payload);
+                    }
+                    Ok(Frame::Mcast(_)) => {} // from a ring that we were not on
+                    _ => cx.drop_implausible("recovery message without an old message"),
                 }
             }
             Insert::New | Insert::Duplicate => {}

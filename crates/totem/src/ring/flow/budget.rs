@@ -9,8 +9,14 @@ use core::time::Duration;
 /// A rotation may always carry this many bytes, and so may the first of a ring.
 const BYTES_MIN: usize = 16 << 10;
 
-/// Fewer bytes say more about the distance than about the rate. No packet is cut shorter.
+/// Fewer bytes say more about the distance than about the rate.
 const BUSY_MIN: usize = BYTES_MIN / 2;
+
+/// No packet is cut shorter than a datagram.
+const PACKET_MIN: usize = 1400;
+
+/// No link is expected to be narrower than 500 kbit/s. Any further delay counts as distance.
+const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 
 /// A rotation only shows that so many times its bytes would fit.
 const GROWTH_MAX: usize = 16;
@@ -28,7 +34,7 @@ pub(in crate::ring) struct Rotation {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Budget {
-    /// The lengths of the last two rotations that neither were busy nor rested.
+    /// The lengths of the last two rotations in which the token didn't rest, had they carried nothing.
     light: [Duration; 2],
     /// Bytes that this node has sent since the token left. They may delay this rotation or the next.
     behind: usize,
@@ -36,6 +42,8 @@ pub(in crate::ring) struct Budget {
     pending: (usize, Duration),
     /// Bytes that a rotation can carry.
     capacity: usize,
+    /// True if the last rotation has left this node less than an equal share.
+    is_short: bool,
     /// Bytes that this node may still send before the next visit; `None` if there is no limit.
     left: Option<usize>,
 }
@@ -47,7 +55,7 @@ impl Budget {
     }
 
     /// Begins a visit. Messages should lengthen a rotation by no more than `target`.
-    pub(in crate::ring) fn renew(&mut self, rotation: Rotation, target: Duration) {
+    pub(in crate::ring) fn renew(&mut self, rotation: Rotation, target: Duration, members: usize) {
         let Rotation {
             carried,
             length,
@@ -69,10 +77,26 @@ impl Budget {
             } else {
                 fits.max(self.capacity)
             };
-        } else if carried < BUSY_MIN && rest.is_zero() {
-            self.light = [self.light[1], length];
         }
-        self.left = Some(self.capacity.max(BYTES_MIN).saturating_sub(carried));
+        if rest.is_zero() {
+            self.note_distance(length, load.max(carried));
+        }
+        let capacity = self.capacity.max(BYTES_MIN);
+        let left = capacity.saturating_sub(carried);
+        // Members that take the network for wider would otherwise starve this one.
+        let share = capacity / members.max(1);
+        let was_short = core::mem::replace(&mut self.is_short, left < share);
+        self.left = Some(if was_short { left.max(share) } else { left });
+    }
+
+    fn note_distance(&mut self, mut length: Duration, bytes: usize) {
+        if bytes >= BUSY_MIN {
+            let queued_max = BYTE_TIME_MAX * u32::try_from(bytes).unwrap_or(u32::MAX);
+            length = self
+                .distance()
+                .clamp(length.saturating_sub(queued_max), length);
+        }
+        self.light = [self.light[1], length];
     }
 
     /// Returns true if another packet may be sent.
@@ -82,7 +106,7 @@ impl Budget {
 
     /// Returns the bytes that a new packet should have at most.
     pub(in crate::ring) fn packet_max(&self) -> usize {
-        self.left.map_or(usize::MAX, |left| left.max(BUSY_MIN))
+        self.left.map_or(usize::MAX, |left| left.max(PACKET_MIN))
     }
 
     pub(in crate::ring) fn spend(&mut self, bytes: usize) {
@@ -110,6 +134,7 @@ mod tests {
             ("early", 100_000, [60, 0], 400_000),
             ("a rest is no queue", 10_000, [200, 100], 490_000),
             ("late", 100_000, [240, 0], 0),
+            ("the others go on", 100_000, [240, 0], 10_000),
             ("drained", 0, [40, 0], 50_000),
         ] {
             let [length, rest] = millis.map(Duration::from_millis);
@@ -120,6 +145,7 @@ mod tests {
                     rest,
                 },
                 Duration::from_millis(100),
+                5,
             );
             assert_eq!(budget.left, Some(left), "{case}");
         }

@@ -279,10 +279,13 @@ impl Gather {
         let is_quiet = |at| cx.now >= at + cx.join_interval() * 2;
         let is_called = |node: &NodeId| {
             let is_awaited = awaited.binary_search(node).is_ok();
-            let is_wanted =
-                is_awaited && !self.consensus.contains(node) || cx.disputes.is_blamed(*node);
+            let is_wanted = || {
+                is_awaited && !self.consensus.contains(node)
+                    || cx.disputes.is_blamed(*node)
+                    || cx.disputes.accusers(*node).next().is_some()
+            };
             is_awaited && !self.heard.contains(node)
-                || is_wanted && cx.arrivals.last(*node).is_some_and(is_quiet)
+                || cx.arrivals.last(*node).is_some_and(is_quiet) && is_wanted()
         };
         cx.call(cx.lists.candidates().filter(is_called).collect());
         if cx.may_be_cut_off() {

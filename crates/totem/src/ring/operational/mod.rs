@@ -5,11 +5,9 @@ mod floor;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use bytes::Bytes;
-
 use super::arrivals::Arrivals;
 use super::circulation::{Circulation, FailedToReceive};
-use super::context::{Context, Installed, stored};
+use super::context::{Context, Installed};
 use super::disputes::Disputes;
 use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
@@ -20,7 +18,7 @@ use super::window::{Stored, Window};
 use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
 use crate::wire::{
-    Frame, Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, Motion, NORMAL, Token, Writer,
+    Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, Motion, NORMAL, Token, Writer,
 };
 use floor::Floor;
 
@@ -43,7 +41,6 @@ impl Operational {
     pub(super) fn install(cx: &mut Context, recovery: &mut Recovery, has_floor: bool) -> Self {
         cx.stats.operational_entered += 1;
         cx.stats.continuous_gather = 0;
-        unwrap_recovered(cx, &recovery.window);
         deliver(cx);
 
         let transitional = core::mem::take(&mut recovery.transitional);
@@ -326,26 +323,6 @@ fn deliver_stored(cx: &mut Context, stored: &Stored) {
             from: stored.from,
             packet,
         });
-    }
-}
-
-/// Unwraps messages of the old ring that were received in recovery.
-fn unwrap_recovered(cx: &mut Context, window: &Window) {
-    let wrapped: Vec<Bytes> = window
-        .after(Seq(0))
-        .filter(|(_, stored)| stored.encapsulated)
-        .map(|(_, stored)| stored.datagram.slice(MCAST_HEADER_LEN..))
-        .collect();
-    for inner in wrapped {
-        match Frame::decode(&inner) {
-            Ok(Frame::Mcast(old)) if old.ring_id == cx.installed.ring_id => {
-                cx.installed
-                    .window
-                    .insert(Seq(old.seq), stored(&old, &inner));
-            }
-            Ok(Frame::Mcast(_)) => {} // from a ring that we were not on
-            _ => cx.drop_implausible("recovery message without an old message"),
-        }
     }
 }
 
