@@ -328,9 +328,7 @@ impl KnetSocket {
         // An earlier call may have been cancelled.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
-        layer
-            .outgoing
-            .sort_by_key(|((link, to, _), _)| (*link, *to));
+        group(&mut layer.outgoing);
         let mut reports = Vec::new();
         let mut rest = &layer.outgoing[..];
         while let Some(&((link, to, kind), _)) = rest.first() {
@@ -367,6 +365,16 @@ impl KnetSocket {
             layer.input(report);
         }
     }
+}
+
+/// Groups datagrams by destination. That of the last message stays last: a token that overtook the messages for other nodes would hide
+/// the queue of a narrow uplink from flow control.
+fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)]) {
+    let last = outgoing
+        .iter()
+        .rfind(|((.., kind), _)| *kind == PacketType::Data);
+    let last = last.map(|((_, to, _), _)| *to);
+    outgoing.sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, *to));
 }
 
 /// Returns true if no more datagrams are pending.
@@ -488,5 +496,20 @@ impl Socket for KnetSocket {
             counters: self.layer.protocol.stats(),
             ..self.layer.measured.clone()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_token_leaves_after_the_messages_for_all_nodes() {
+        let data = [2, 3, 4, 2, 3, 4, 2].map(|to| (0, to, PacketType::Data));
+        let all = data.into_iter().chain([(0, 3, PacketType::Ping)]);
+        let mut outgoing: Vec<_> = all.map(|key| (key, Bytes::new())).collect();
+        group(&mut outgoing);
+        let order: Vec<_> = outgoing.iter().map(|((_, to, _), _)| *to).collect();
+        assert_eq!(order, [3, 3, 3, 4, 4, 2, 2, 2]);
     }
 }
