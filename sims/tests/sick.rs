@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
-use ringwright_sims::Cluster;
 use ringwright_sims::script::{Link, Store};
 use ringwright_totem::wire::Kind;
 

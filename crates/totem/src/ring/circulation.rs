@@ -131,11 +131,8 @@ impl Circulation {
         };
         if token.floor.is_some() {
             let (length, rest) = (cx.now.since(self.accepted), self.resting(cx));
-            let mut target = cx.timing.token / 4;
-            if !cx.mode.is_patient() {
-                // The leases of a fast ring last only a few rests.
-                target = target.min(cx.timing.rest() + self.budget.distance());
-            }
+            // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer.
+            let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance());
             self.budget.renew(
                 Rotation {
                     carried,
@@ -411,7 +408,6 @@ impl Circulation {
 
     /// Forwards the token, or holds it for a while if no node has anything to send.
     pub(super) fn forward(&mut self, cx: &mut Context, mut token: Token) {
-        self.budget.end_visit();
         token.token_seq = token.token_seq.wrapping_add(1);
         self.hop.since = cx.now;
         // The allowance for process pauses is added to the token's rest.

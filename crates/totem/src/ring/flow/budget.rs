@@ -22,7 +22,8 @@ const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 const GROWTH_MAX: usize = 16;
 
 /// What happened between two visits.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Rotation {
     /// Bytes that all members together have sent.
     pub(in crate::ring) carried: usize,
@@ -36,10 +37,8 @@ pub(in crate::ring) struct Rotation {
 pub(in crate::ring) struct Budget {
     /// The lengths of the last two rotations in which the token didn't rest, had they carried nothing.
     light: [Duration; 2],
-    /// Bytes that this node has sent since the token left. They may delay this rotation or the next.
-    behind: usize,
-    /// Those of the last rotation, and its delay.
-    pending: (usize, Duration),
+    /// The last rotation. What was sent between visits may only delay the next one, so the two are judged together.
+    previous: Rotation,
     /// Bytes that a rotation can carry.
     capacity: usize,
     /// True if the last rotation has left this node less than an equal share.
@@ -61,17 +60,14 @@ impl Budget {
             length,
             rest,
         } = rotation;
-        let queued = length.saturating_sub(self.distance());
-        let (bytes, earlier) = core::mem::take(&mut self.pending);
-        if self.behind > 0 {
-            self.pending = (self.behind, queued);
-        }
-        let load = carried.saturating_sub(self.behind).saturating_add(bytes);
+        let previous = core::mem::replace(&mut self.previous, rotation);
+        let load = previous.carried;
+        let queued = (previous.length + length).saturating_sub(self.distance() * 2);
         if load >= BUSY_MIN {
-            let fits = load as u128 * target.as_micros() / (earlier + queued).as_micros().max(1);
+            let fits = load as u128 * target.as_micros() / queued.as_micros().max(1);
             let most = load.saturating_mul(GROWTH_MAX);
             let fits = usize::try_from(fits).map_or(most, |fits| fits.min(most));
-            let is_late = queued > target + rest;
+            let is_late = queued > target + previous.rest + rest;
             self.capacity = if is_late {
                 fits
             } else {
@@ -111,12 +107,6 @@ impl Budget {
 
     pub(in crate::ring) fn spend(&mut self, bytes: usize) {
         self.left = self.left.map(|left| left.saturating_sub(bytes));
-        self.behind = self.behind.saturating_add(bytes);
-    }
-
-    /// The token leaves, after all that was sent so far.
-    pub(in crate::ring) fn end_visit(&mut self) {
-        self.behind = 0;
     }
 }
 
@@ -130,12 +120,12 @@ mod tests {
         for (case, carried, millis, left) in [
             ("new", 0, [40, 0], BYTES_MIN),
             ("a pause is no distance", 0, [900, 0], BYTES_MIN),
-            ("far, but wide", 10_000, [40, 0], 150_000),
-            ("early", 100_000, [60, 0], 400_000),
-            ("a rest is no queue", 10_000, [200, 100], 490_000),
-            ("late", 100_000, [240, 0], 0),
-            ("the others go on", 100_000, [240, 0], 10_000),
-            ("drained", 0, [40, 0], 50_000),
+            ("idle", 0, [40, 0], BYTES_MIN),
+            ("too early to tell", 10_000, [40, 0], BYTES_MIN - 10_000),
+            ("far, but wide", 100_000, [40, 0], 60_000),
+            ("the delay comes a rotation later", 100_000, [240, 0], 0),
+            ("the others go on", 100_000, [40, 0], 10_000),
+            ("a rest is no queue", 0, [340, 300], 50_000),
         ] {
             let [length, rest] = millis.map(Duration::from_millis);
             budget.renew(
