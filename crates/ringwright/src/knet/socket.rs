@@ -76,6 +76,7 @@ struct Layer {
     outgoing: Vec<(Path, Bytes)>,
     /// Number of datagrams already sent.
     sent: usize,
+    flushes: u16,
     /// Messages for the node.
     arrived: Batch,
     hints: VecDeque<LinkHint>,
@@ -228,6 +229,7 @@ impl KnetSocket {
                 clock,
                 outgoing: Vec::new(),
                 sent: 0,
+                flushes: 0,
                 arrived: Batch::new(),
                 hints: VecDeque::new(),
                 callers: knet.callers.clone(),
@@ -317,7 +319,7 @@ impl KnetSocket {
     }
 
     /// Sends queued datagrams, grouped by destination.
-    async fn flush(&mut self) {
+    async fn flush(&mut self, end_with_token: bool) {
         let Self {
             layer,
             ports,
@@ -328,7 +330,8 @@ impl KnetSocket {
         // An earlier call may have been cancelled.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
-        group(&mut layer.outgoing);
+        layer.flushes = layer.flushes.wrapping_add(1);
+        group(&mut layer.outgoing, layer.flushes, end_with_token);
         let mut reports = Vec::new();
         let mut rest = &layer.outgoing[..];
         while let Some(&((link, to, kind), _)) = rest.first() {
@@ -367,14 +370,23 @@ impl KnetSocket {
     }
 }
 
-/// Groups datagrams by destination. That of the last message stays last: a token that overtook the messages for other nodes would hide
-/// the queue of a narrow uplink from flow control.
-fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)]) {
+/// Groups datagrams by destination. Each `turn` begins with another one, or a full queue would always drop those of the same node.
+///
+/// If they `end_with_token`, its destination stays last. A token that overtook the messages for other nodes would hide the queue of a
+/// narrow uplink from flow control.
+fn group<A: Copy + Ord>(
+    outgoing: &mut [((u8, A, PacketType), Bytes)],
+    turn: u16,
+    end_with_token: bool,
+) {
     let last = outgoing
         .iter()
         .rfind(|((.., kind), _)| *kind == PacketType::Data);
-    let last = last.map(|((_, to, _), _)| *to);
-    outgoing.sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, *to));
+    let last = last.filter(|_| end_with_token).map(|((_, to, _), _)| *to);
+    // Steps of the golden ratio spread evenly.
+    let index = (usize::from(turn.wrapping_mul(40_503)) * outgoing.len()) >> 16;
+    let first = outgoing.get(index).map(|((_, to, _), _)| *to);
+    outgoing.sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, Some(*to) < first, *to));
 }
 
 /// Returns true if no more datagrams are pending.
@@ -410,10 +422,10 @@ impl Socket for KnetSocket {
             // The token leaves at once, so that the next node can begin.
             if bytes >= FLUSH_BYTES || *to != Target::All {
                 bytes = 0;
-                self.flush().await;
+                self.flush(*to != Target::All).await;
             }
         }
-        self.flush().await;
+        self.flush(false).await;
         self.error.take().map_or(Ok(()), Err)
     }
 
@@ -436,7 +448,7 @@ impl Socket for KnetSocket {
             self.handle_timeout().await;
         }
         batch.append(&mut self.layer.arrived);
-        self.flush().await;
+        self.flush(false).await;
         Ok(())
     }
 
@@ -508,8 +520,19 @@ mod tests {
         let data = [2, 3, 4, 2, 3, 4, 2].map(|to| (0, to, PacketType::Data));
         let all = data.into_iter().chain([(0, 3, PacketType::Ping)]);
         let mut outgoing: Vec<_> = all.map(|key| (key, Bytes::new())).collect();
-        group(&mut outgoing);
+        group(&mut outgoing, 0, true);
         let order: Vec<_> = outgoing.iter().map(|((_, to, _), _)| *to).collect();
         assert_eq!(order, [3, 3, 3, 4, 4, 2, 2, 2]);
+    }
+
+    #[test]
+    fn the_nodes_take_turns_at_the_head_of_a_burst() {
+        let firsts = [0, 1, 2, 3, 4].map(|turn| {
+            let mut outgoing =
+                [2, 2, 3, 3, 4, 4].map(|to| ((0, to, PacketType::Data), Bytes::new()));
+            group(&mut outgoing, turn, false);
+            outgoing[0].0.1
+        });
+        assert_eq!(firsts, [2, 3, 2, 4, 3]);
     }
 }
