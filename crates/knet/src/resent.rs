@@ -1,7 +1,7 @@
 //! Lets the fragments of the ring's retransmissions add up.
 //!
 //! A message of 64 KiB has 48 fragments. If a fifth of all packets is lost, one copy in 40,000 arrives whole, and the ring waits for it.
-//! So retransmissions of a long message share a number, and each fills the gaps that the earlier ones have left.
+//! Retransmissions of a long message therefore share a number, and each fills the gaps that the earlier ones have left.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -17,7 +17,7 @@ const FRAGMENTS_MIN: usize = 4;
 /// Long messages that are remembered: more than a token can request.
 const MESSAGES_MAX: usize = 64;
 
-/// So many copies share a number. A receiver that has dropped the message needs a new one.
+/// The most copies that share a number. A receiver that has dropped the message needs a new one.
 const COPIES_MAX: u8 = 8;
 
 /// Retransmissions that share a number, and the `payload` of each fragment.

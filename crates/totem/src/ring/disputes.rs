@@ -1,4 +1,4 @@
-//! Which members have declared which nodes failed since the last ring. `gather/accusations.rs` draws the conclusions.
+//! The members' accusations since the last ring. `gather/accusations.rs` draws the conclusions.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -24,15 +24,15 @@ impl Disputes {
         let from = join.system_from;
         let failed = join.failed_list.iter().copied();
         let accused = failed.filter(|node| members.binary_search(node).is_ok());
-        self.set_accused(from, accused, now);
+        self.set_accused(from, accused.clone(), now);
         let is_kept =
             |node: &&NodeId| join.proc_list.contains(node) && !join.failed_list.contains(node);
         let keeps_few = || members.iter().filter(is_kept).count() * 2 <= members.len();
         if join.is_leave() || !is_kept(&&me) && keeps_few() {
             return self.break_away(from);
         }
-        for node in join.failed_list.iter().filter(|it| members.contains(it)) {
-            self.first_accusers.entry(*node).or_insert(from);
+        for node in accused {
+            self.first_accusers.entry(node).or_insert(from);
         }
     }
 

@@ -367,7 +367,7 @@ impl Ring {
                 "operational on a ring not installed"
             );
             assert!(
-                self.cx.installed.members.contains(&self.cx.me),
+                self.cx.is_member(self.cx.me),
                 "not a member of its own ring"
             );
         }

@@ -223,7 +223,7 @@ impl Recovery {
 }
 
 fn moves_with_us(cx: &Context, node: NodeId, entry: &CommitEntry) -> bool {
-    cx.installed.members.contains(&node) && entry.ring_id == cx.installed.ring_id
+    cx.is_member(node) && entry.ring_id == cx.installed.ring_id
 }
 
 /// Returns the old messages that a member moving with us may lack. All members send their own copies, so duplicates are normal.

@@ -15,13 +15,14 @@ const BUSY_MIN: usize = BYTES_MIN / 2;
 /// No packet is cut shorter than a datagram.
 const PACKET_MIN: usize = 1400;
 
-/// No link is expected to be narrower than 500 kbit/s. Any further delay counts as distance.
+/// No link is expected to be narrower than 500 kbit/s. Any further delay counts as distance, so a narrower link is given more
+/// than it can carry. An uplink that several paths share needs that rate for each.
 const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 
 /// A rotation only shows that so many times its bytes would fit.
 const GROWTH_MAX: usize = 16;
 
-/// What happened between two visits.
+/// The load and the time between two visits of the token.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Rotation {

@@ -117,16 +117,18 @@ fn is_outvoted(cx: &Context, node: NodeId) -> bool {
 
 /// Returns true if a node has just sent a JOIN, and hears others.
 pub(super) fn answers(cx: &Context, node: NodeId) -> bool {
-    cx.arrivals.last(node).is_some_and(|at| cx.is_recent(at))
-        && cx.arrivals.deaf_since(node).is_none()
-        && !cx.suspicions.is_refused(node)
+    is_alive(cx, node, cx.arrivals.last(node))
 }
 
 /// Returns true if a silent node may still answer: its host just has, or it may have passed on a commit token, and is being called.
 fn may_answer(cx: &Context, node: NodeId, accuser: NodeId, asked: Instant) -> bool {
     let since = cx.disputes.since(accuser, node).unwrap_or(cx.now);
     let called = cx.arrivals.last(node).map(|_| asked.max(since));
-    let sign = called.max(cx.pings.answered(node));
+    is_alive(cx, node, called.max(cx.pings.answered(node)))
+}
+
+/// Returns true if a node's last `sign` of life is recent, it isn't deaf, and its host doesn't refuse datagrams.
+fn is_alive(cx: &Context, node: NodeId, sign: Option<Instant>) -> bool {
     sign.is_some_and(|at| cx.is_recent(at))
         && cx.arrivals.deaf_since(node).is_none()
         && !cx.suspicions.is_refused(node)

@@ -137,7 +137,7 @@ impl Gather {
     /// lists. corosync waits until the sender repeats its JOIN.
     fn enter_again(&self, cx: &mut Context, join: &Join) -> Phase {
         let mut next = Self::enter(cx, GatherReason::Join);
-        let is_silent = |node| !self.heard.contains(node) && cx.installed.members.contains(node);
+        let is_silent = |node| !self.heard.contains(node) && cx.is_member(*node);
         let agrees = cx.timing.suspect_timeout().is_some()
             && !join.is_leave()
             && !join.failed_list.is_empty()

@@ -171,7 +171,7 @@ impl Floor {
 
     /// Handles what another member says about the floor.
     pub(super) fn on_motion(&mut self, cx: &mut Context, from: NodeId, motion: Motion) {
-        if from == cx.me || cx.installed.members.binary_search(&from).is_err() {
+        if from == cx.me || !cx.is_member(from) {
             return;
         }
         match motion {

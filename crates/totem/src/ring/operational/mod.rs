@@ -116,10 +116,9 @@ impl Operational {
         if !self.circulation.is_next(cx, &token) {
             return None;
         }
-        let is_member = |node| cx.installed.members.binary_search(&node).is_ok();
         let token = match (&mut self.floor, token.floor) {
             (None, None) => token,
-            (Some(floor), Some(said)) if said.holder == NodeId(0) || is_member(said.holder) => {
+            (Some(floor), Some(said)) if said.holder == NodeId(0) || cx.is_member(said.holder) => {
                 let may_send = self.circulation.has_spare() && source.backlog() == 0;
                 floor.on_arrival(cx, token, may_send)?
             }
@@ -225,7 +224,7 @@ impl Operational {
     /// Returns true if an outsider has to wait until all members have installed this ring. Those that haven't would enter the
     /// next one from another ring than the rest, and each side would report the other as lost.
     pub(super) fn puts_off(&mut self, cx: &Context, node: NodeId) -> bool {
-        let waits = self.visits_left > 0 && !cx.installed.members.contains(&node);
+        let waits = self.visits_left > 0 && !cx.is_member(node);
         if waits {
             self.callers.insert(node);
         }
