@@ -11,13 +11,10 @@ use ringwright_totem::wire::Kind;
 use super::flight::{Flight, FlightKind, kind_number};
 use super::losses::Cause;
 use crate::rng::Rng;
-use crate::script::Link;
+use crate::script::{End, Link};
 
 /// With a longer delay, timers may expire although nothing is lost.
 const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
-
-/// The longest time that a packet waits for a link's bandwidth; then it is dropped.
-const QUEUE_MAX: Duration = Duration::from_millis(500);
 
 /// The bytes that Ethernet, IP and UDP add to a datagram.
 const HEADERS_LEN: usize = 66;
@@ -30,8 +27,6 @@ struct Path {
     specific: BTreeMap<u64, Link>,
     /// The arrival time of the last datagram that must not be overtaken.
     last: Instant,
-    /// The time at which its queue will be empty.
-    free: Instant,
 }
 
 impl Path {
@@ -47,7 +42,9 @@ impl Path {
 /// All paths; those that were never mentioned are perfect.
 #[derive(Debug, Default)]
 pub(super) struct Paths {
-    paths: BTreeMap<(NodeId, NodeId), Path>,
+    known: BTreeMap<(NodeId, NodeId), Path>,
+    /// The time at which each queue will be empty, by its sender and receiver; `None` stands for all.
+    queues: BTreeMap<(Option<NodeId>, Option<NodeId>), Instant>,
     /// Frames that are to be lost: receiver, type and number.
     drops: Vec<(NodeId, Kind, u32)>,
 }
@@ -55,7 +52,7 @@ pub(super) struct Paths {
 impl Paths {
     /// Sets the properties of a path; with a `network`, only for addresses in that.
     pub(super) fn set(&mut self, path: (NodeId, NodeId), network: Option<u64>, link: Link) {
-        let path = self.paths.entry(path).or_default();
+        let path = self.known.entry(path).or_default();
         if let Some(network) = network {
             path.specific.insert(network, link);
         } else {
@@ -70,27 +67,28 @@ impl Paths {
 
     /// Returns the properties of the link that leads to an address.
     pub(super) fn link(&self, from: NodeId, to: NodeId, destination: IpAddr) -> Link {
-        let path = self.paths.get(&(from, to));
+        let path = self.known.get(&(from, to));
         path.map_or_else(Link::default, |path| path.link(destination).clone())
     }
 
     /// Returns the properties of a path, apart from those of single networks.
     pub(super) fn usual_link(&self, from: NodeId, to: NodeId) -> Link {
-        let path = self.paths.get(&(from, to));
+        let path = self.known.get(&(from, to));
         path.map_or_else(Link::default, |path| path.link.clone())
     }
 
     pub(super) fn heal(&mut self) {
-        for path in self.paths.values_mut() {
+        for path in self.known.values_mut() {
             path.specific.clear();
             path.link = Link::default();
         }
+        self.queues.clear();
         self.drops.clear();
     }
 
     /// Returns true if all datagrams arrive soon, once and in order.
     pub(super) fn is_steady(&self) -> bool {
-        let paths = self.paths.values();
+        let paths = self.known.values();
         let mut links = paths.flat_map(|path| path.specific.values().chain([&path.link]));
         let is_steady = |link: &Link| {
             let altered = link.loss + link.duplicate + link.reorder + link.ping_loss;
@@ -106,7 +104,7 @@ impl Paths {
         flight: &Flight,
         rng: &mut Rng,
     ) -> Result<[Option<Instant>; 2], Fate> {
-        let path = self.paths.entry((flight.from, flight.to)).or_default();
+        let path = self.known.entry((flight.from, flight.to)).or_default();
         let (link, len) = (path.link(flight.destination), flight.bytes.len());
         let is_ping = matches!(flight.kind, FlightKind::Ping | FlightKind::Pong);
         if link.refused && flight.kind == FlightKind::Datagram {
@@ -122,11 +120,15 @@ impl Paths {
         }
         let (mut sent, mut last) = (now, path.last);
         if link.rate > 0 {
-            if path.free.since(now) > QUEUE_MAX {
+            let from = (link.shared != Some(End::Receiver)).then_some(flight.from);
+            let to = (link.shared != Some(End::Sender)).then_some(flight.to);
+            let free = self.queues.entry((from, to)).or_default();
+            if free.since(now) > link.queue {
                 return Err(Fate::Lost(Cause::Full));
             }
             let bits = 8 * (len + HEADERS_LEN) as u64;
-            sent = now.max(path.free) + Duration::from_millis(bits) / link.rate;
+            sent = now.max(*free) + Duration::from_millis(bits) / link.rate;
+            *free = sent;
         }
         let is_duplicated = rng.chance(link.duplicate);
         let mut arrival = || {
@@ -141,7 +143,7 @@ impl Paths {
             }
         };
         let arrivals = [Some(arrival()), is_duplicated.then(arrival)];
-        (path.free, path.last) = (sent, last);
+        path.last = last;
         Ok(arrivals)
     }
 }

@@ -25,13 +25,26 @@ pub struct Link {
     pub len_max: usize,
     /// Datagrams of at least this many bytes are always overtaken, by all of `late`, as behind a scanner.
     pub late_len: usize,
-    /// The bandwidth in kbit/s; 0 is unlimited. Datagrams wait for it in a queue of half a second.
+    /// The bandwidth in kbit/s; 0 is unlimited.
     pub rate: u32,
+    /// The longest time that a datagram waits for the bandwidth; any further one is dropped. Default: half a second.
+    pub queue: Duration,
+    /// The end at which all such paths of a host share the bandwidth and the queue. With `None` each path has its own.
+    pub shared: Option<End>,
     /// Pings and their answers per thousand that a packet filter drops.
     pub ping_loss: u32,
     /// Restricts the properties to the network of the receiver's address at this index: one link of knet, and those in the same
     /// network. `None` means all networks.
     pub only: Option<u8>,
+}
+
+/// One end of a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// The sender's uplink.
+    Sender,
+    /// The switch's port to the receiver.
+    Receiver,
 }
 
 impl Link {
@@ -70,6 +83,8 @@ impl Default for Link {
             len_max: usize::MAX,
             late_len: usize::MAX,
             rate: 0,
+            queue: Duration::from_millis(500),
+            shared: None,
             ping_loss: 0,
             only: None,
         }

@@ -13,7 +13,7 @@ use ringwright_node::{Event, GroupName, Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use crate::implementation::Implementation;
-pub use link::Link;
+pub use link::{End, Link};
 pub use verbs::{VERBS, VerbSyntax};
 
 /// The ring sequence that a node finds in its store when it starts.

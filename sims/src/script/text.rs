@@ -24,7 +24,7 @@ use ringwright_node::ring::PhaseName;
 use ringwright_totem::wire::Kind;
 
 use super::words::{Expected, Nodes, Time, Words, hex, instant, permille, time, unhex};
-use super::{Link, Script, Store, VERBS, Verb, VerbSyntax};
+use super::{End, Link, Script, Store, VERBS, Verb, VerbSyntax};
 
 /// A syntax error in a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -285,6 +285,9 @@ fn set(link: &mut Link, key: &str, value: &str) -> Option<()> {
         "len" => link.len_max = value.parse().ok()?,
         "late-len" => link.late_len = value.parse().ok()?,
         "rate" => link.rate = value.parse().ok()?,
+        "queue" => link.queue = time(value)?,
+        "shared" if value == "sender" => link.shared = Some(End::Sender),
+        "shared" if value == "receiver" => link.shared = Some(End::Receiver),
         "ping-loss" => link.ping_loss = permille(value)?,
         "only" => link.only = Some(value.parse().ok()?),
         _ => return None,
@@ -298,12 +301,13 @@ fn wanted(key: &str) -> Expected {
         "loss" | "duplicate" | "reorder" | "ping-loss" => {
             "a share in permille, 0 to 1000, or in percent, such as loss=200 or loss=20%"
         }
-        "delay" | "jitter" | "late" => "a time, such as delay=5ms",
+        "delay" | "jitter" | "late" | "queue" => "a time, such as delay=5ms",
         "len" | "late-len" => "a length in bytes, such as len=1400",
         "rate" => "a bandwidth in kbit/s, such as rate=2000",
+        "shared" => "sender or receiver",
         "only" => "the number of a link of knet, such as only=1",
         _ => {
-            "cut, loss=, duplicate=, reorder=, delay=, jitter=, late=, late-len=, len=, rate=, ping-loss= or only="
+            "cut, loss=, duplicate=, reorder=, delay=, jitter=, late=, late-len=, len=, rate=, queue=, shared=, ping-loss= or only="
         }
     }
 }
@@ -355,6 +359,7 @@ impl fmt::Display for Link {
             ("delay", self.delay, perfect.delay),
             ("jitter", self.jitter, perfect.jitter),
             ("late", self.late, perfect.late),
+            ("queue", self.queue, perfect.queue),
         ] {
             if value != usual {
                 write!(f, " {name}={}", Time(value))?;
@@ -364,6 +369,11 @@ impl fmt::Display for Link {
             if len != usize::MAX {
                 write!(f, " {name}={len}")?;
             }
+        }
+        match self.shared {
+            Some(End::Sender) => f.write_str(" shared=sender")?,
+            Some(End::Receiver) => f.write_str(" shared=receiver")?,
+            None => {}
         }
         if let Some(link) = self.only {
             write!(f, " only={link}")?;
@@ -443,7 +453,7 @@ mod tests {
             4s link 1,2 > 3 cut loss=1 duplicate=2 reorder=3 delay=4us jitter=5ms late=6ms len=600 only=1\n4s heal\n5s lose 2 mcast to 1\n\
             6s down 1\n6s flush 1\n6s up 1\n7s twin 1 on\n7s twin 1 off\n7s forget 2,3\n8s key 1 2\n8s file 1 other.conf\n8s reload 1\n\
             9s inject 1 00ff\n9s join 1:1 red\n9s send 1:1 red 200\n9s quit 1:1 red\n\
-            10s link 1 > 2 rate=2000 ping-loss=900 late-len=400\n10s stall 1\n10s disk 1 2s\n10s install 1 corosync-3.1.7\n";
+            10s link 1 > 2 rate=2000 ping-loss=900 queue=20ms late-len=400 shared=sender\n10s stall 1\n10s disk 1 2s\n10s install 1 corosync-3.1.7\n";
         let script = parse(text).expect("a script");
         assert_eq!(print(&script), text);
         assert_eq!(parse(&one_line(&script)).as_ref(), Ok(&script));

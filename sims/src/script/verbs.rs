@@ -83,7 +83,8 @@ pub const VERBS: [VerbSyntax; 28] = [
     ),
     verb(
         "link NODES >|<> NODES [cut] [loss=SHARE] [duplicate=SHARE] [reorder=SHARE] \
-        [delay=TIME] [jitter=TIME] [late=TIME] [late-len=BYTES] [len=BYTES] [rate=KBIT] [ping-loss=SHARE] [only=LINK]",
+        [delay=TIME] [jitter=TIME] [late=TIME] [late-len=BYTES] [len=BYTES] [rate=KBIT] [queue=TIME] \
+        [shared=sender|receiver] [ping-loss=SHARE] [only=LINK]",
         "sets the properties of a path; a SHARE is in permille or in percent: loss=200 is loss=20%; \
         datagrams of `late-len` and more always come `late`; `only` selects one of several networks, as with links of knet",
         "10s link 1 > 2 loss=20% delay=5ms",
