@@ -1,6 +1,6 @@
 //! The faults of harsh schedules. Each concerns one victim for a while, and then ends.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -118,6 +118,8 @@ pub(super) struct Draft<'a> {
     pub(super) drawn: BTreeSet<(Fault, NodeId)>,
     /// The times at which they begin or end.
     pub(super) changes: BTreeSet<Duration>,
+    /// The longest time that each victim, which stays a member, adds to a rotation by [`Fault::Delay`].
+    pub(super) delays: BTreeMap<NodeId, Duration>,
 }
 
 impl Draft<'_> {
@@ -262,6 +264,10 @@ impl Draft<'_> {
                 self.links(time.start, path, &change);
                 self.links(time.end, path, &|link| link);
             }
+        }
+        if fault == Fault::Delay {
+            let longest = self.delays.entry(node).or_default();
+            *longest = (lapse * 2).max(*longest);
         }
         if fault == Fault::FilteredPings {
             self.put(

@@ -6,7 +6,7 @@
 mod fault;
 mod world;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ringwright_node::ring::FailureDetection;
@@ -67,6 +67,7 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         script: Vec::new(),
         drawn: BTreeSet::new(),
         changes: BTreeSet::new(),
+        delays: BTreeMap::new(),
     };
     let boot = draft.boot();
     let length = world.round() * ROUNDS;
@@ -89,9 +90,7 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         keeps_resources: is_home_safe || reach == Reach::Brief && is_patient,
         nodes: if reach == Reach::Brief { all } else { spared },
         changes: draft.changes,
-        limit: world.round() * 3
-            + world.rotation() * CHANGE_ROTATIONS
-            + world.settings.sync_time * 2,
+        limit: limit(&world, draft.delays.values().sum()),
     };
     let faults = draft
         .drawn
@@ -116,6 +115,13 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         }),
         settings: world.settings,
     }
+}
+
+/// Returns how long a message may wait for changes of membership, if members add `delay` to each rotation.
+fn limit(world: &World, delay: Duration) -> Duration {
+    // A short delay has to fit into the third round.
+    let third = world.round().max(delay * CHANGE_ROTATIONS);
+    world.round() * 2 + third + world.rotation() * CHANGE_ROTATIONS + world.settings.sync_time * 2
 }
 
 /// Returns a configuration whose resources prefer one node.
