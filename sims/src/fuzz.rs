@@ -336,7 +336,8 @@ impl SingleNode {
                 header,
                 ring_id,
                 motion: floor(script).map(|floor| match floor.holder {
-                    NodeId(0) => Motion::Ask,
+                    NodeId(0) if floor.serial % 2 == 0 => Motion::Ask,
+                    NodeId(0) => Motion::Hears(script.nodes()),
                     _ => Motion::Hand(floor, script.number(seq)),
                 }),
             }),

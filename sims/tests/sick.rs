@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
-use ringwright_sims::script::{Link, Store};
+use ringwright_sims::script::{End, Link, Store};
 use ringwright_totem::wire::Kind;
 
 use crate::large::{assert_together, idle, without};
@@ -134,5 +134,67 @@ fn a_backlog_on_narrow_links_costs_no_ring() {
         }
         c.until_settled();
         assert_eq!(c.rings(1).len(), rings, "{senders} of {nodes}, {totem}");
+    }
+}
+
+/// The queue holds 25 KB. If it shrinks to that after some traffic, longer packets are already under way.
+#[test]
+fn long_messages_pass_a_short_queue() {
+    for (nodes, shared, corosync, bursts_before) in [
+        (3, Some(End::Sender), &[][..], 0),
+        (5, Some(End::Receiver), &[], 0),
+        (3, None, &[], 4),
+        (3, Some(End::Sender), &[], 4),
+        (3, None, &[1], 4),
+    ] {
+        let mut c = idle(settings(&conf(nodes, ""), corosync, 1));
+        let (all, rings) = (without(nodes, &[]), c.rings(2).len());
+        for burst in 0..=bursts_before {
+            if burst == bursts_before {
+                let short = Link {
+                    rate: 20_000,
+                    queue: Duration::from_millis(10),
+                    shared,
+                    ..Link::default()
+                };
+                c.link(&all, &all, short);
+            }
+            let last = [60_000; 8].map(|len| c.multicast(2, len))[7];
+            c.pass(Duration::from_secs(if burst == bursts_before {
+                15
+            } else {
+                1
+            }));
+            assert!(
+                c.delivered(3).contains(&last),
+                "{shared:?}, {corosync:?}, {burst}"
+            );
+        }
+        assert_eq!(c.rings(2).len(), rings, "{shared:?}, {corosync:?}");
+    }
+}
+
+/// In 12, node 2 doesn't hear node 1. Each case leaves a majority whose nodes all hear each other.
+#[test]
+fn small_rings_give_way_to_a_majority_that_is_connected() {
+    for (nodes, totem, gap, cuts) in [
+        (5, PATIENT, 200, &[52, 15, 45, 54, 14, 34, 35][..]),
+        (5, PATIENT, 0, &[54, 24, 53, 34, 51, 52]),
+        (5, PATIENT, 2000, &[12, 51, 23, 52, 35]),
+        (5, FAST, 0, &[51, 35, 31, 43, 25]),
+        (7, FAST, 2000, &[36, 72, 46, 45, 24, 62, 35, 52, 67, 21, 16]),
+    ] {
+        let mut c = idle(settings(&conf(nodes, totem), &[], 1));
+        for cut in cuts {
+            c.cut_one_way(&[cut / 10], &[cut % 10])
+                .pass(Duration::from_millis(gap));
+        }
+        c.pass(Duration::from_secs(50));
+        // A ring with a broken path in it may still fall apart, but not for good.
+        let has_quorum = |_: &u32| {
+            c.pass(Duration::from_secs(1));
+            (1..=nodes).filter(|node| c.is_quorate(*node)).count() * 2 > nodes as usize
+        };
+        assert!((0..60).filter(has_quorum).count() > 30, "{cuts:?}");
     }
 }

@@ -1,7 +1,8 @@
 //! Lets the fragments of the ring's retransmissions add up.
 //!
 //! A message of 64 KiB has 48 fragments. If a fifth of all packets is lost, one copy in 40,000 arrives whole, and the ring waits for it.
-//! Retransmissions of a long message therefore share a number, and each fills the gaps that the earlier ones have left.
+//! Retransmissions of a long message therefore share a number, and each fills the gaps that the earlier ones have left. They
+//! are counted, so that each can begin with another fragment.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -17,8 +18,9 @@ const FRAGMENTS_MIN: usize = 4;
 /// Long messages that are remembered: more than a token can request.
 const MESSAGES_MAX: usize = 64;
 
-/// The most copies that share a number. A receiver that has dropped the message needs a new one.
-const COPIES_MAX: u8 = 8;
+/// So many copies share the first number. A receiver that has dropped the message needs a new one, and one behind a short queue needs
+/// more copies: so the number changes whenever their count has doubled.
+const COPIES_MIN: u16 = 32;
 
 /// Retransmissions that share a number, and the `payload` of each fragment.
 #[derive(Debug)]
@@ -26,7 +28,8 @@ struct Copies {
     message: Vec<u8>,
     payload: usize,
     number: u32,
-    count: u8,
+    /// Retransmissions so far, with any number.
+    count: u16,
 }
 
 /// The headers of the last long messages, oldest first.
@@ -34,24 +37,27 @@ struct Copies {
 pub(crate) struct Resent(VecDeque<([u8; MCAST_HEADER_LEN], Option<Copies>)>);
 
 impl Resent {
-    /// Returns the number for a message to all, in fragments of `payload` bytes: that of its last retransmission, or else `fresh`.
-    pub(crate) fn number(&mut self, message: &[u8], payload: usize, fresh: u32) -> u32 {
+    /// Returns the number for a message to all, in fragments of `payload` bytes: that of its last retransmission, or else `fresh`. Also
+    /// returns which retransmission this is, or 0.
+    pub(crate) fn number(&mut self, message: &[u8], payload: usize, fresh: u32) -> (u32, u16) {
         let is_long = message.len().div_ceil(payload) >= FRAGMENTS_MIN;
         let Some(head) = message.first_chunk().filter(|_| is_long) else {
-            return fresh;
+            return (fresh, 0);
         };
         let index = self.0.iter().position(|(known, _)| known == head);
         let known = index.and_then(|index| self.0.remove(index));
         let goes_on = |it: &Copies| {
-            it.count < COPIES_MAX
+            (it.count < COPIES_MIN || !it.count.is_power_of_two())
                 && fresh.wrapping_sub(it.number) < u32::from(WINDOW / 4)
-                && (it.payload, &it.message[..]) == (payload, message)
         };
         let copies = match known {
-            Some((_, Some(it))) if goes_on(&it) => Some(Copies {
-                count: it.count + 1,
-                ..it
-            }),
+            Some((_, Some(it))) if (it.payload, &it.message[..]) == (payload, message) => {
+                Some(Copies {
+                    number: if goes_on(&it) { it.number } else { fresh },
+                    count: it.count.wrapping_add(1),
+                    ..it
+                })
+            }
             Some(_) if is_ordered(head) => Some(Copies {
                 message: message.to_vec(),
                 payload,
@@ -60,7 +66,9 @@ impl Resent {
             }),
             _ => None,
         };
-        let number = copies.as_ref().map_or(fresh, |it| it.number);
+        let number = copies
+            .as_ref()
+            .map_or((fresh, 0), |it| (it.number, it.count));
         if self.0.len() == MESSAGES_MAX {
             self.0.pop_front();
         }
@@ -93,12 +101,15 @@ mod tests {
     fn only_retransmissions_share_numbers_and_not_for_ever() {
         let numbers = |message: &[u8]| {
             let mut resent = Resent::default();
-            (1..=11)
-                .map(|fresh| resent.number(message, 100, fresh))
+            (1..=35)
+                .map(|fresh| resent.number(message, 100, fresh).0)
                 .collect::<Vec<_>>()
         };
-        assert_eq!(numbers(&ordered(0)), [1, 2, 2, 2, 2, 2, 2, 2, 2, 10, 10]);
-        assert_eq!(numbers(&[7; 500]), (1..=11).collect::<Vec<_>>());
+        assert_eq!(
+            numbers(&ordered(0)),
+            [&[1][..], &[2; 32], &[34; 2]].concat()
+        );
+        assert_eq!(numbers(&[7; 500]), (1..=35).collect::<Vec<_>>());
     }
 
     #[test]
@@ -107,7 +118,7 @@ mod tests {
             let mut resent = Resent::default();
             resent.number(&ordered(0), 100, 1);
             resent.number(&ordered(0), 100, 2);
-            assert_eq!(resent.number(&ordered(byte), payload, fresh), fresh);
+            assert_eq!(resent.number(&ordered(byte), payload, fresh).0, fresh);
         }
     }
 }

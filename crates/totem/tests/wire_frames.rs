@@ -241,6 +241,7 @@ fn floor() -> impl Strategy<Value = Floor> {
 fn hold_cancel() -> impl Strategy<Value = Frame> {
     let motion = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
         0 => Motion::Ask,
+        _ if seq % 2 == 0 => Motion::Hears(vec![floor.holder; seq as usize % 5]),
         _ => Motion::Hand(floor, seq),
     });
     (header(), ring(), proptest::option::of(motion)).prop_map(|(header, ring_id, motion)| {

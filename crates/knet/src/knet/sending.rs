@@ -37,9 +37,18 @@ impl Knet {
         }
         self.outbox.stats.sent += 1;
         self.count(now);
-        let number = self.number_for(to, message);
+        let (number, copy) = self.number_for(to, message);
         self.seal(number, to, message);
-        for index in hosts {
+        // A full queue drops the end of a burst, so each begins with another node, and each copy with another fragment.
+        let fragments = self.sealed.len();
+        let place = match (fragments, copy) {
+            (1, _) => 0,
+            (_, 0) => spread(self.seq(), hosts.len()) * fragments,
+            _ => spread(copy, hosts.len() * fragments),
+        };
+        self.sealed.rotate_left(place % fragments);
+        let first = hosts.start + place / fragments;
+        for index in (first..hosts.end).chain(hosts.start..first) {
             let host = &mut self.hosts[index];
             let links = host.choose(now, &self.config);
             for bytes in &self.sealed {
@@ -55,13 +64,13 @@ impl Knet {
         Ok(())
     }
 
-    /// Returns the latest number, or among ringwright's nodes that of an earlier copy of this message.
-    fn number_for(&mut self, to: Target, message: &[u8]) -> u32 {
+    /// Returns the latest number, or among ringwright's nodes that of an earlier copy of this message; and the count of such copies.
+    fn number_for(&mut self, to: Target, message: &[u8]) -> (u32, u16) {
         let is_ours = |host: &Host| host.numbers.is_checked() || !host.is_reachable();
         if to == Target::All && message.len() > self.payload && self.hosts.iter().all(is_ours) {
             self.resent.number(message, self.payload, self.number)
         } else {
-            self.number
+            (self.number, 0)
         }
     }
 
@@ -84,6 +93,11 @@ impl Knet {
         self.sealed
             .extend(self.outbox.seal_fragments(fragments, patch));
     }
+}
+
+/// Returns one of `len` places for each `turn`. Steps of the golden ratio spread evenly.
+fn spread(turn: u16, len: usize) -> usize {
+    (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
 
 /// Splits a message into fragments of `payload` bytes.

@@ -58,6 +58,7 @@ impl Engine {
                     members,
                     ring,
                 } => {
+                    self.ring.set_quorate(quorate);
                     self.event(Event::Quorum {
                         quorate,
                         members,

@@ -9,7 +9,7 @@ use super::Source;
 use super::commit::Hop;
 use super::context::Context;
 use super::event::Event;
-use super::flow::{Budget, Flow, Rotation};
+use super::flow::{Budget, Flow, Length, Rotation};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
@@ -26,6 +26,7 @@ pub(super) struct Circulation {
     hop: Hop,
     flow: Flow,
     budget: Budget,
+    length: Length,
     /// Visits in a row before which no message was sent or resent.
     empty_visits: u32,
     /// The last token accepted.
@@ -34,6 +35,8 @@ pub(super) struct Circulation {
     /// `aru` and `seq` of the token at its previous visit.
     last_aru: Seq,
     last_seq: Seq,
+    /// This node's own `aru` at that visit.
+    own_aru: Seq,
     /// Consecutive visits without new messages.
     seq_unchanged: u32,
     /// Consecutive visits at which, besides, all members had all messages and none had more; `None` unless the ring has a floor.
@@ -117,6 +120,9 @@ impl Circulation {
         cx.note_visit();
         self.note_load(cx, token);
         self.note_pace(cx, token);
+        let safe = Seq(token.aru).earlier(self.last_aru);
+        self.length
+            .on_visit(safe, cx.timing.max_messages, token.floor.is_some());
         self.token_seq = Seq(token.token_seq);
         Some(core::mem::replace(&mut self.last_aru, Seq(token.aru)))
     }
@@ -302,6 +308,7 @@ impl Circulation {
         let in_vain = core::mem::take(&mut self.resent);
         let mut answered = 0;
         self.answered = cx.now;
+        rank_requests(cx, token, window);
         token.rtr.retain(|request| {
             let may_answer =
                 request.ring_id == cx.ring_id && answered < allowed && self.budget.has_room();
@@ -335,13 +342,18 @@ impl Circulation {
         source: &mut dyn Source,
         (encapsulated, max): (u8, u32),
     ) -> u32 {
-        let mut sent = 0;
+        let (mut sent, mut bytes) = (0, 0);
         while sent < max.min(self.spare)
             && self.budget.has_room()
-            && let Some(message) =
-                cx.multicast_message(seq.next(), encapsulated, source, self.budget.packet_max())
+            && let Some(message) = cx.multicast_message(
+                seq.next(),
+                encapsulated,
+                source,
+                self.budget.packet_max().min(self.length.max()),
+            )
         {
             self.spend(cx, &message.datagram);
+            bytes += message.datagram.len();
             *seq = seq.next();
             assert_ne!(
                 window.insert(*seq, message),
@@ -350,6 +362,7 @@ impl Circulation {
             );
             sent += 1;
         }
+        self.length.on_burst(*seq, bytes);
         self.spare -= sent;
         sent
     }
@@ -373,6 +386,11 @@ impl Circulation {
         aru_before: Seq,
     ) -> Result<(), FailedToReceive> {
         let aru = window.aru();
+        let has_gained = core::mem::replace(&mut self.own_aru, aru) != aru;
+        if has_gained && token.aru != token.seq && self.is_quiet(cx) && !cx.is_corosync() {
+            // Retransmissions get through, so the token must not rest between them.
+            self.wake(cx);
+        }
         if Seq(token.aru).follows(aru) || token.aru_addr == cx.me || token.aru_addr == NodeId(0) {
             token.aru = aru.0;
             token.aru_addr = if aru == Seq(token.seq) {
@@ -504,23 +522,38 @@ fn start_heartbeat(cx: &mut Context) {
     }
 }
 
+/// Puts the oldest requests first, and drops those that the token has no room for. Delivery waits for the oldest, and a full queue
+/// drops the end of a burst of answers.
+fn rank_requests(cx: &Context, token: &mut Token, window: &Window) {
+    if !cx.is_corosync() {
+        token
+            .rtr
+            .sort_by_key(|it| Seq(it.seq).ahead_of(window.freed()));
+        token.rtr.truncate(RTR_MAX);
+    }
+}
+
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
-    let room = RTR_MAX.saturating_sub(token.rtr.len());
-    let asked = |seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
-    let overdue = window.overdue(Seq(token.seq), cx.timing.miss_count_const, room, asked);
+    let room = RTR_MAX.saturating_sub(if cx.is_corosync() { token.rtr.len() } else { 0 });
+    let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
+    let mut overdue = window.overdue(Seq(token.seq), cx.timing.miss_count_const, room, |seq| {
+        asks(token, seq)
+    });
+    let ring_id = cx.ring_id;
+    token
+        .rtr
+        .extend(overdue.iter().map(|seq| RetransmitRequest {
+            ring_id,
+            seq: seq.0,
+        }));
+    rank_requests(cx, token, window);
+    overdue.retain(|seq| asks(token, *seq));
     if let Some(first) = overdue.first() {
         cx.event(Event::RetransmitRequested {
             first: first.0,
             count: overdue.len(),
         });
     }
-    let ring_id = cx.ring_id;
-    token
-        .rtr
-        .extend(overdue.into_iter().map(|seq| RetransmitRequest {
-            ring_id,
-            seq: seq.0,
-        }));
 }
 
 #[cfg(test)]

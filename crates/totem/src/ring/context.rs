@@ -12,6 +12,7 @@ use super::event::Event;
 use super::lists::{self, Lists};
 use super::mode::{Cause, DEAF, Mode, Stance, Stances};
 use super::outsiders::Outsiders;
+use super::outsiders::clique::Clique;
 use super::pace::Pace;
 use super::pings::Pings;
 use super::seq::Seq;
@@ -23,8 +24,7 @@ use super::timing::Timing;
 use super::window::{Insert, Stored, Window};
 use super::{Output, RingConfig, Source, Stats, Target, Visits};
 use crate::wire::{
-    Arena, Commit, HEADER_LEN, HOLD_CANCEL_LEN_MAX, Header, HoldCancel, Join, MCAST_HEADER_LEN,
-    Mcast, Motion, Token,
+    Arena, Commit, HEADER_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast, Motion, Token,
 };
 use crate::{Instant, NodeId, RingId};
 
@@ -84,6 +84,7 @@ pub(super) struct Context {
     pub(super) timers: Timers,
     pub(super) suspicions: Suspicions,
     pub(super) outsiders: Outsiders,
+    pub(super) clique: Clique,
     pub(super) arrivals: Arrivals,
     pub(super) disputes: Disputes,
     pub(super) pace: Pace,
@@ -161,6 +162,7 @@ impl Context {
             timers: Timers::default(),
             suspicions: Suspicions::default(),
             outsiders: Outsiders::default(),
+            clique: Clique::default(),
             arrivals: Arrivals::default(),
             disputes: Disputes::default(),
             pace: Pace::default(),
@@ -408,7 +410,7 @@ impl Context {
             ring_id: self.ring_id,
             motion,
         };
-        let mut w = self.arena.writer(HOLD_CANCEL_LEN_MAX);
+        let mut w = self.arena.writer(frame.encoded_len());
         frame.write(&mut w);
         let datagram = self.arena.finish(w);
         self.send(to, datagram);
@@ -590,6 +592,19 @@ impl Context {
         }
         self.note_pause();
         self.start(Timer::Pause, self.pause_period());
+        self.report_heard();
+    }
+
+    /// Says whom this node hears, if it is stranded and could join a ring. That needs no timer of its own.
+    fn report_heard(&mut self) {
+        if let Some(heard) = self
+            .clique
+            .poll(self.me, self.nodes.len(), self.now, &self.timing)
+            && self.now < self.last_received + self.timing.token
+            && !self.is_disk_stuck(self.timing.consensus)
+        {
+            self.send_hold_cancel(Target::All, Some(Motion::Hears(heard)));
+        }
     }
 
     /// Returns true if this process was paused for more than half the token loss timeout and has not caught up since. Resets the

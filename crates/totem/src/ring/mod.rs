@@ -31,6 +31,7 @@ mod judgement;
 #[doc(hidden)]
 pub mod keys;
 mod lists;
+mod merge;
 mod mode;
 mod operational;
 mod outsiders;
@@ -53,7 +54,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use crate::wire::{Frame, HoldCancel, Join, Mcast, MergeDetect, Writer};
+use crate::wire::{Frame, HoldCancel, Join, Mcast, Motion, Writer};
 use crate::{Instant, NodeId, RingId};
 use commit::Commit;
 pub use config::RingConfig;
@@ -66,7 +67,6 @@ pub(crate) use mode::Stance;
 pub use mode::{Cause, FailureDetection, Mode};
 use operational::Operational;
 use recovery::Recovery;
-use sequence::LEAP_MAX;
 pub use sequence::RING_SEQ_MAX;
 pub(crate) use sequence::usable;
 pub use stats::{Average, Stats};
@@ -440,7 +440,7 @@ impl Ring {
             }
             Frame::HoldCancel(cancel) => {
                 stats.token_hold_cancel_rx += 1;
-                self.on_hold_cancel(cancel);
+                self.on_hold_cancel(&cancel);
             }
         }
     }
@@ -493,68 +493,10 @@ impl Ring {
         }
     }
 
-    fn on_merge_detect(&mut self, merge: &MergeDetect) {
-        if !self.cx.is_listed(merge.system_from) {
-            return self.cx.drop_unlisted(merge.system_from);
+    fn on_hold_cancel(&mut self, cancel: &HoldCancel) {
+        if let Some(Motion::Hears(heard)) = &cancel.motion {
+            return self.on_report(cancel.header.node, heard);
         }
-        if merge.ring_id != self.cx.ring_id {
-            self.on_foreign(
-                (merge.system_from, merge.ring_id.seq),
-                GatherReason::Merge,
-                GatherReason::MergeDuringGather,
-            );
-        }
-    }
-
-    /// Returns true if a node tries to rejoin too soon after a ring was formed without it.
-    fn must_wait(&self, node: NodeId) -> bool {
-        matches!(self.phase, Phase::Operational(_))
-            && self.cx.outsiders.is_ignored(node, self.cx.now)
-    }
-
-    /// Returns true if a ring with an outsider that has this sequence would wait for this node's disk. The present ring goes on
-    /// meanwhile. A sequence that isn't plausible yet is left to the outsider's JOINs.
-    fn waits_for_disk(&mut self, node: NodeId, seq: u64) -> bool {
-        let is_outsider =
-            matches!(self.phase, Phase::Operational(_)) && !self.cx.lists.is_proc(node);
-        let is_plausible = seq
-            <= self
-                .cx
-                .ring_seq_high
-                .saturating_add(LEAP_MAX)
-                .min(RING_SEQ_MAX);
-        is_outsider && is_plausible && !self.cx.has_room_for(node, seq)
-    }
-
-    /// Handles a frame from a node on a ring with another sequence by proposing to merge.
-    fn on_foreign(
-        &mut self,
-        (from, seq): (NodeId, u64),
-        operational: GatherReason,
-        gathering: GatherReason,
-    ) {
-        self.cx.outsiders.on_message(from, self.cx.now);
-        if self.must_wait(from) || self.waits_for_disk(from, seq) {
-            return;
-        }
-        self.cx.outsiders.on_join(from, self.cx.now);
-        match &mut self.phase {
-            Phase::Operational(phase) => {
-                if phase.puts_off(&self.cx, from) {
-                    return;
-                }
-                self.cx.lists.add_proc(from);
-                self.gather(operational);
-            }
-            Phase::Gather(_) if !self.cx.lists.is_proc(from) => {
-                self.cx.lists.add_proc(from);
-                self.gather(gathering);
-            }
-            _ => {}
-        }
-    }
-
-    fn on_hold_cancel(&mut self, cancel: HoldCancel) {
         if matches!(self.phase, Phase::Gather(_) | Phase::Commit(_)) {
             self.cx.answer_call(cancel.header.node);
         }

@@ -55,6 +55,7 @@ fn hold_cancel(f: &HoldCancel) -> Fields {
     let fields = match f.motion {
         None => fields,
         Some(Motion::Ask) => fields.with("asks_floor", f.header.node),
+        Some(Motion::Hears(ref nodes)) => fields.with("hears", &nodes[..]),
         Some(Motion::Hand(floor, seq)) => fields
             .with("floor", floor.holder)
             .with("seq", hex(seq))

@@ -6,21 +6,20 @@
 
 use core::time::Duration;
 
+use super::length::PACKET_MIN;
+
 /// A rotation may always carry this many bytes, and so may the first of a ring.
 const BYTES_MIN: usize = 16 << 10;
 
 /// Fewer bytes say more about the distance than about the rate.
 const BUSY_MIN: usize = BYTES_MIN / 2;
 
-/// No packet is cut shorter than a datagram.
-const PACKET_MIN: usize = 1400;
-
 /// No link is expected to be narrower than 500 kbit/s. Any further delay counts as distance, so a narrower link is given more
 /// than it can carry. An uplink that several paths share needs that rate for each.
 const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 
 /// A rotation only shows that so many times its bytes would fit.
-const GROWTH_MAX: usize = 16;
+const GROWTH_MAX: usize = 4;
 
 /// The load and the time between two visits of the token.
 #[derive(Clone, Copy, Debug, Default)]
@@ -123,7 +122,9 @@ mod tests {
             ("a pause is no distance", 0, [900, 0], BYTES_MIN),
             ("idle", 0, [40, 0], BYTES_MIN),
             ("too early to tell", 10_000, [40, 0], BYTES_MIN - 10_000),
-            ("far, but wide", 100_000, [40, 0], 60_000),
+            ("far, but wide", 25_000, [40, 0], 15_000),
+            ("it grows fourfold", 50_000, [40, 0], 50_000),
+            ("and again", 100_000, [40, 0], 100_000),
             ("the delay comes a rotation later", 100_000, [240, 0], 0),
             ("the others go on", 100_000, [40, 0], 10_000),
             ("a rest is no queue", 0, [340, 300], 50_000),

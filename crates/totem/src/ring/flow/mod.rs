@@ -1,8 +1,10 @@
 //! Flow control: limits how many packets are sent per token visit.
 
 mod budget;
+mod length;
 
 pub(super) use self::budget::{Budget, Rotation};
+pub(super) use self::length::Length;
 use super::timing::Timing;
 use crate::wire::Token;
 

@@ -170,11 +170,12 @@ impl Floor {
     }
 
     /// Handles what another member says about the floor.
-    pub(super) fn on_motion(&mut self, cx: &mut Context, from: NodeId, motion: Motion) {
+    pub(super) fn on_motion(&mut self, cx: &mut Context, from: NodeId, motion: &Motion) {
         if from == cx.me || !cx.is_member(from) {
             return;
         }
-        match motion {
+        match *motion {
+            Motion::Hears(_) => {}
             Motion::Ask => _ = self.askers.insert(from),
             Motion::Hand(floor, _) if !self.is_news(floor) => {}
             Motion::Hand(floor, seq) => {

@@ -138,11 +138,11 @@ impl Operational {
         }
     }
 
-    pub(super) fn on_hold_cancel(&mut self, cx: &mut Context, cancel: HoldCancel) {
+    pub(super) fn on_hold_cancel(&mut self, cx: &mut Context, cancel: &HoldCancel) {
         if !matches!(cancel.motion, Some(Motion::Hand(..))) {
             self.circulation.on_hold_cancel(cx);
         }
-        if let Some((floor, motion)) = self.floor.as_mut().zip(cancel.motion) {
+        if let Some((floor, motion)) = self.floor.as_mut().zip(cancel.motion.as_ref()) {
             floor.on_motion(cx, cancel.header.node, motion);
         }
     }

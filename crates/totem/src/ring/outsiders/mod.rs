@@ -3,6 +3,8 @@
 //! The latter try to join again as soon as the ring is formed. Each attempt briefly interrupts the ring, so the next one is only
 //! accepted after a pause, which grows each time, and decided quickly. corosync accepts it immediately and waits for `consensus`.
 
+pub(super) mod clique;
+
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -167,24 +169,4 @@ impl Outsiders {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_slow_ring_is_left_in_peace_for_longer() {
-        let (timing, caller, now) = (Timing::new(3), NodeId(3), Instant::ZERO);
-        for (millis, is_ignored) in [(1, false), (300, true)] {
-            let (mut outsiders, times) = (
-                Outsiders::default(),
-                (&timing, Duration::from_millis(millis), timing.join),
-            );
-            for _ in 0..2 {
-                outsiders.on_join(caller, now);
-                outsiders.on_failed(caller);
-                outsiders.on_ring(now, &[NodeId(1), NodeId(2)], &[caller], 3, times);
-            }
-            let later = now + Duration::from_secs(5);
-            assert_eq!(outsiders.is_ignored(caller, later), is_ignored);
-        }
-    }
-}
+mod tests;

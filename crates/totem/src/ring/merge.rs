@@ -1,0 +1,93 @@
+//! Decides when a frame from outside the ring leads to a merge.
+
+use super::event::GatherReason;
+use super::sequence::{LEAP_MAX, RING_SEQ_MAX};
+use super::{Phase, Ring};
+use crate::NodeId;
+use crate::wire::MergeDetect;
+
+impl Ring {
+    pub(super) fn on_merge_detect(&mut self, merge: &MergeDetect) {
+        if !self.cx.is_listed(merge.system_from) {
+            return self.cx.drop_unlisted(merge.system_from);
+        }
+        if merge.ring_id != self.cx.ring_id {
+            self.on_foreign(
+                (merge.system_from, merge.ring_id.seq),
+                GatherReason::Merge,
+                GatherReason::MergeDuringGather,
+            );
+        }
+    }
+
+    /// Returns true if a node tries to rejoin too soon after a ring was formed without it, or stands in the way of a majority.
+    pub(super) fn must_wait(&self, node: NodeId) -> bool {
+        matches!(self.phase, Phase::Operational(_))
+            && self.cx.outsiders.is_ignored(node, self.cx.now)
+            || self
+                .cx
+                .clique
+                .shuns(node, self.cx.now, self.cx.timing.token)
+    }
+
+    /// Returns true if a ring with an outsider that has this sequence would wait for this node's disk. The present ring goes on
+    /// meanwhile. A sequence that isn't plausible yet is left to the outsider's JOINs.
+    pub(super) fn waits_for_disk(&mut self, node: NodeId, seq: u64) -> bool {
+        let is_outsider =
+            matches!(self.phase, Phase::Operational(_)) && !self.cx.lists.is_proc(node);
+        let is_plausible = seq
+            <= self
+                .cx
+                .ring_seq_high
+                .saturating_add(LEAP_MAX)
+                .min(RING_SEQ_MAX);
+        is_outsider && is_plausible && !self.cx.has_room_for(node, seq)
+    }
+
+    /// Handles a frame from a node on a ring with another sequence by proposing to merge.
+    pub(super) fn on_foreign(
+        &mut self,
+        (from, seq): (NodeId, u64),
+        operational: GatherReason,
+        gathering: GatherReason,
+    ) {
+        self.cx.outsiders.on_message(from, self.cx.now);
+        if self.must_wait(from) || self.waits_for_disk(from, seq) {
+            return;
+        }
+        self.cx.outsiders.on_join(from, self.cx.now);
+        match &mut self.phase {
+            Phase::Operational(phase) => {
+                if phase.puts_off(&self.cx, from) {
+                    return;
+                }
+                self.cx.lists.add_proc(from);
+                self.gather(operational);
+            }
+            Phase::Gather(_) if !self.cx.lists.is_proc(from) => {
+                self.cx.lists.add_proc(from);
+                self.gather(gathering);
+            }
+            _ => {}
+        }
+    }
+
+    /// Records the verdict on the installed ring. One with quorum is never given up for a larger one.
+    pub(crate) fn set_quorate(&mut self, is_quorate: bool) {
+        let cx = &mut self.cx;
+        let members = &cx.installed.members;
+        let is_stranded = !is_quorate
+            && members.len() * 2 <= cx.nodes.len()
+            && !cx.is_corosync()
+            && !members.iter().any(|node| cx.stances.is_corosync(*node));
+        cx.clique.set_stranded(is_stranded, cx.now, &cx.timing);
+    }
+
+    /// Handles a stranded node's report of the nodes that it hears.
+    pub(super) fn on_report(&mut self, from: NodeId, heard: &[NodeId]) {
+        if !self.cx.is_listed(from) {
+            return self.cx.drop_unlisted(from);
+        }
+        self.cx.clique.on_report(from, heard, self.cx.now);
+    }
+}
