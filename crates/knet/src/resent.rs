@@ -18,8 +18,8 @@ const FRAGMENTS_MIN: usize = 4;
 /// Long messages that are remembered: more than a token can request.
 const MESSAGES_MAX: usize = 64;
 
-/// So many copies share the first number. A receiver that has dropped the message needs a new one, and one behind a short queue needs
-/// more copies: so the number changes whenever their count has doubled.
+/// The number changes after this many copies, and again whenever their count has doubled. A receiver that has dropped the message needs
+/// a new number, while one behind a short queue needs many copies with the same.
 const COPIES_MIN: u16 = 32;
 
 /// Retransmissions that share a number, and the `payload` of each fragment.

@@ -18,11 +18,11 @@ pub struct HoldCancel {
     pub header: Header,
     /// The ring whose token is held.
     pub ring_id: RingId,
-    /// What only ringwright's nodes add.
+    /// An extension that only ringwright's nodes send.
     pub motion: Option<Motion>,
 }
 
-/// What a hold cancel may carry between ringwright's nodes.
+/// An extension of a hold cancel: a request for the floor, its handover, or a report of the nodes that the sender hears.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Motion {
     /// The sender asks for the [`Floor`]. On the wire the holder is 0.

@@ -66,7 +66,7 @@ impl Length {
 
     /// Begins a visit, at which all members are known to have the packets up to `safe`. A visit may always send `count` packets.
     ///
-    /// Packets stay short unless the ring `is_native`: should a queue shrink, libknet can't piece one together from several copies.
+    /// Packets stay short unless the ring `is_native`: only there do the copies of a long packet add up, should a queue shrink.
     pub(in crate::ring) fn on_visit(&mut self, safe: Seq, count: u32, is_native: bool) {
         let Some(burst) = &mut self.watched else {
             return;
