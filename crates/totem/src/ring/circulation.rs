@@ -13,11 +13,14 @@ use super::flow::{Budget, Flow, Length, Rotation};
 use super::seq::Seq;
 use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
-use crate::wire::{ENCAPSULATED, Floor, RTR_MAX, RetransmitRequest, Token};
+use crate::wire::{ENCAPSULATED, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId};
 
 /// A missing message is resent at this many visits in a row, and then only as often as a token.
 const RESENDS_UNPACED: u32 = 8;
+
+/// A token that is resent keeps this many of its requests.
+const REQUESTS_RESENT: usize = 8;
 
 /// State kept between two token visits.
 #[derive(Debug, Default)]
@@ -463,7 +466,17 @@ impl Circulation {
     }
 
     /// Resends a token that was lost or not forwarded in time.
+    ///
+    /// Requests make a token up to ten times as long, and a path that holds up messages may hold up any long datagram. Among our own
+    /// nodes, the copy only has the oldest. Whoever still lacks the others asks again.
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
+        if let Ok(Frame::Token(mut token)) = Frame::decode(&self.hop.sent)
+            && token.floor.is_some()
+            && token.rtr.len() > REQUESTS_RESENT
+        {
+            token.rtr.truncate(REQUESTS_RESENT);
+            self.hop.sent = cx.token(&token);
+        }
         self.hop.retransmit(cx);
     }
 
