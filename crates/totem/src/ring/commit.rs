@@ -122,6 +122,12 @@ impl Commit {
         let accuses = is_heeded && self.is_accused(cx, join);
         let refuses = accuses || is_heeded && !cx.lists.cover(&join.proc_list, &[]);
         let news = (gathers_again || refuses) && gather::learn(cx, join, cx.now);
+        // An outsider that still gathers, long after this node sent it the token, doesn't hear this node.
+        let swallows = from == self.hop.target
+            && !gathers_again
+            && cx.has_tried_in_vain(from)
+            && cx.has_waited_half();
+        let news = swallows && cx.fail(from) || news;
         let blocks = accuses && self.is_disputed(cx, from) || is_heeded && cx.stays_deaf(from);
         if cx.is_from_deaf(join) {
             // Perhaps it only hears nothing because all others have passed on the token.
@@ -132,13 +138,14 @@ impl Commit {
     }
 
     /// Returns true if the sender has declared a third member failed. Ignores early JOINs, which may predate the sender's
-    /// agreement. A patient ring only heeds corosync, or it would report that member's loss before corosync does.
+    /// agreement. A patient ring only heeds corosync, or it would report that member's loss before corosync does. An outsider is no loss.
     fn is_accused(&self, cx: &Context, join: &Join) -> bool {
         let is_third = |node: &NodeId| *node != cx.me && self.members.contains(node);
         let early = (cx.join_interval() * 3).max(cx.pace.delay(cx.now) * 2);
         let has_waited = !cx.mode.is_patient() || cx.stances.is_corosync(join.system_from);
-        let is_heeded = cx.now >= self.began + early && has_waited;
-        is_heeded && join.failed_list.iter().any(is_third)
+        let is_heeded =
+            |node: &NodeId| is_third(node) && (has_waited || cx.has_tried_in_vain(*node));
+        cx.now >= self.began + early && join.failed_list.iter().any(is_heeded)
     }
 
     /// Returns true if `accuser` keeps declaring a member failed. Only nodes that gather can tell which of the two is alive.

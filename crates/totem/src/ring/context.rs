@@ -76,6 +76,8 @@ pub(super) struct Context {
     pub(super) ignore_failures_until: Instant,
     /// Number of times failed nodes were reinstated since the last ring or consensus timeout.
     pub(super) reinstatements: u32,
+    /// The time of the first of them.
+    pub(super) reinstating_since: Instant,
     /// Nodes of the last reinstatement, and nodes that have since sent a JOIN without any of them in its failed list.
     pub(super) reinstated: BTreeSet<NodeId>,
     pub(super) agreeing: BTreeSet<NodeId>,
@@ -156,6 +158,7 @@ impl Context {
             lists: Lists::default(),
             ignore_failures_until: now,
             reinstatements: 0,
+            reinstating_since: now,
             reinstated: BTreeSet::new(),
             agreeing: BTreeSet::new(),
             failed_to_receive: false,

@@ -89,10 +89,29 @@ impl Context {
             .map(|wait| self.stretched(wait))
     }
 
+    /// Returns the wait of a fast ring, whatever the mode: patience is owed to members.
+    pub(super) fn outsider_timeout(&self) -> Option<Duration> {
+        Some(self.stretched(self.configured.suspect_timeout()?))
+    }
+
+    /// Returns true if an attempt to take a node back has already failed, and this ring is a majority without corosync.
+    pub(super) fn has_tried_in_vain(&self, node: NodeId) -> bool {
+        self.outsiders.has_failed_again(node)
+            && self.installed.is_native
+            && self.installed.members.len() * 2 > self.nodes.len()
+            && !self.stances.is_corosync(node)
+    }
+
+    /// Returns true if, besides, nothing has come from that node for `token`. The next attempt would fail as well.
+    pub(super) fn is_still_unheard(&self, node: NodeId) -> bool {
+        let is_old = |at| self.now >= at + self.timing.token;
+        self.has_tried_in_vain(node) && self.outsiders.last(node).is_none_or(is_old)
+    }
+
     /// Returns how long lists may differ before live nodes are reinstated. Failed lists are then ignored for twice as long, and
     /// both periods must end before `consensus`.
     pub(super) fn reinstate_after(&self) -> Option<Duration> {
-        let wait = self.stretched(self.configured.suspect_timeout()?);
+        let wait = self.outsider_timeout()?;
         Some((wait * 3 / 2).min(self.timing.consensus / 4))
     }
 

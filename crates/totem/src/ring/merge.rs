@@ -78,7 +78,6 @@ impl Ring {
         let members = &cx.installed.members;
         let is_stranded = !is_quorate
             && members.len() * 2 <= cx.nodes.len()
-            && !cx.is_corosync()
             && !members.iter().any(|node| cx.stances.is_corosync(*node));
         cx.clique.set_stranded(is_stranded, cx.now, &cx.timing);
     }

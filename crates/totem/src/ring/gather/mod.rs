@@ -170,15 +170,20 @@ impl Gather {
     /// same. If nodes really do not hear each other, the consensus timeout decides.
     pub(super) fn on_reinstate(&self, cx: &mut Context) -> Option<Phase> {
         let reinstate_after = cx.reinstate_after()?;
+        if cx.reinstatements == 0 {
+            cx.reinstating_since = cx.now;
+        }
+        // Each reinstatement restarts the consensus timeout, so a node that keeps changing its mind could put that off.
+        let is_endless = cx.reinstatements == REINSTATEMENTS_MAX
+            || cx.now > cx.reinstating_since + cx.timing.consensus * 2;
         // corosync never reinstates nodes: once it has repeated its failed list, another reinstatement changes nothing.
-        let is_useless = cx.reinstatements == REINSTATEMENTS_MAX
-            || cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
+        let is_useless = is_endless || cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
         if self.is_unanimous(cx) || cx.failed_to_receive || is_useless {
             cx.start(Timer::Reinstate, reinstate_after);
             return None;
         }
         let mut alive = self.heard.clone();
-        alive.retain(|&node| answers(cx, node));
+        alive.retain(|&node| answers(cx, node) && !cx.has_tried_in_vain(node));
         let back = cx.lists.reinstate(&alive);
         if back.is_empty() {
             cx.start(Timer::Reinstate, reinstate_after);
@@ -221,6 +226,10 @@ impl Gather {
             .map(|&(node, _)| node)
             .eq(cx.lists.candidates());
         if !same_members || token.ring_id.seq <= cx.ring_id.seq {
+            return None;
+        }
+        // Only the representative has checked that it hears all candidates.
+        if cx.lists.candidates().any(|node| cx.is_still_unheard(node)) {
             return None;
         }
         let rep = token.members.first().map(|&(node, _)| node);
@@ -303,9 +312,12 @@ impl Gather {
 
     /// Handles the timeout for suspected nodes.
     pub(super) fn on_suspicion_timeout(&mut self, cx: &mut Context) -> Option<Phase> {
-        if self.outsiders_due(cx).is_some_and(|at| at <= cx.now) {
-            let silent: Vec<_> = self.silent_outsiders(cx).collect();
-            for node in silent {
+        let overdue: Vec<_> = self
+            .outsiders_due(cx)
+            .filter(|(at, _)| *at <= cx.now)
+            .collect();
+        if !overdue.is_empty() {
+            for (_, node) in overdue {
                 cx.fail(node);
             }
             return Some(Phase::Gather(Self::enter(
@@ -319,24 +331,37 @@ impl Gather {
 
     /// If only suspected nodes are missing, don't wait for them until the consensus timeout.
     pub(super) fn await_suspects(&self, cx: &mut Context) {
-        let due = [self.suspects_due(cx), self.outsiders_due(cx)];
-        match due.into_iter().flatten().min() {
+        let due = self.outsiders_due(cx).map(|(at, _)| at);
+        match due.chain(self.suspects_due(cx)).min() {
             Some(at) => cx.timers.set(Timer::Suspicion, at),
             None => cx.timers.cancel(Timer::Suspicion),
         }
     }
 
-    /// Returns candidates that are still not heard and without which the last ring was formed.
-    fn silent_outsiders<'a>(&'a self, cx: &'a Context) -> impl Iterator<Item = NodeId> + 'a {
-        let candidates = cx.lists.candidates();
-        candidates.filter(|node| cx.outsiders.contains(*node) && !self.heard.contains(node))
-    }
-
-    /// Returns when silent outsiders may be declared failed. Other nodes may be waiting for this node, but not for them.
-    fn outsiders_due(&self, cx: &Context) -> Option<Instant> {
-        let suspect_timeout = cx.suspect_timeout()?;
-        let is_any = self.silent_outsiders(cx).next().is_some();
-        is_any.then(|| self.began + suspect_timeout)
+    /// Returns the candidates that hold up this attempt and without which the last ring was formed, and when each may be declared failed.
+    /// Other nodes may be waiting for this node, but not for them.
+    fn outsiders_due<'a>(
+        &'a self,
+        cx: &'a Context,
+    ) -> impl Iterator<Item = (Instant, NodeId)> + 'a {
+        let outsiders = cx
+            .lists
+            .candidates()
+            .filter(|node| cx.outsiders.contains(*node));
+        outsiders.filter_map(|node| {
+            let is_silent = match cx.timing.suspect_timeout() {
+                Some(_) => !self.heard.contains(&node),
+                None => cx.is_still_unheard(node),
+            };
+            let is_awaited =
+                !self.consensus.contains(&node) || cx.lists.candidates().next() == Some(node);
+            let wait = if is_silent {
+                cx.outsider_timeout()
+            } else {
+                (is_awaited && cx.has_tried_in_vain(node)).then(|| cx.timing.token / 2)
+            };
+            Some((self.began + wait?, node))
+        })
     }
 
     /// Returns when the last missing node may be declared failed, or `None` if no node is missing or one of them is not
@@ -414,186 +439,4 @@ impl Gather {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
-    use super::super::{Cause, Output, Ring, RingConfig, Source};
-    use super::*;
-    use crate::wire::{Frame, Writer};
-
-    pub(in crate::ring) struct Silence;
-
-    impl Source for Silence {
-        fn backlog(&self) -> u32 {
-            0
-        }
-
-        fn room_for_next(&self) -> Option<usize> {
-            None
-        }
-
-        fn write_next(&mut self, _: &mut Writer, _: usize) {}
-    }
-
-    fn ids<const N: usize>(ids: [u32; N]) -> Vec<NodeId> {
-        ids.map(NodeId).to_vec()
-    }
-
-    /// Node 1, which receives JOINs from the others every 50 ms.
-    struct Node {
-        all: Vec<NodeId>,
-        ring: Ring,
-        now: Instant,
-    }
-
-    impl Node {
-        fn new() -> Self {
-            Self::among(3)
-        }
-
-        fn among(count: u32) -> Self {
-            let now = Instant::ZERO;
-            let all: Vec<_> = (1..=count).map(NodeId).collect();
-            let config = RingConfig::new(NodeId(1), all.clone());
-            let ring = Ring::new(config, 0, 0, now);
-            Self { all, ring, now }
-        }
-
-        /// Repeats JOINs with these lists for `millis`. Returns the members of the ring that the node proposes, if any.
-        fn hears(&mut self, millis: u64, says: &[(u32, Vec<NodeId>)]) -> Option<Vec<NodeId>> {
-            let until = self.now + Duration::from_millis(millis);
-            while self.now < until {
-                for (from, failed) in says {
-                    let join = Join {
-                        header: Header {
-                            encapsulated: self.ring.cx.stance().encode(),
-                            ..Header::new(NodeId(*from))
-                        },
-                        system_from: NodeId(*from),
-                        ring_seq: 1,
-                        proc_list: self.all.clone(),
-                        failed_list: failed.clone(),
-                    };
-                    let datagram = join.encode();
-                    self.ring.handle_datagram(self.now, &datagram, &mut Silence);
-                }
-                self.now = self.now + Duration::from_millis(50);
-                self.ring.handle_timeout(self.now, &mut Silence);
-                while let Some(output) = self.ring.poll_output() {
-                    if let Output::Transmit { bytes, .. } = output
-                        && let Ok(Frame::Commit(token)) = Frame::decode(&bytes)
-                    {
-                        return Some(token.members.iter().map(|&(node, _)| node).collect());
-                    }
-                }
-            }
-            None
-        }
-    }
-
-    #[test]
-    fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
-        let mut node = Node::new();
-        assert_eq!(node.hears(50, &[(2, ids([]))]), None);
-        node.ring.gather(GatherReason::TokenLost);
-        assert_eq!(node.hears(4000, &[]), None);
-        assert_eq!(node.hears(2000, &[(2, ids([]))]), None);
-        assert_eq!(node.ring.cx.lists.failed(), []);
-    }
-
-    #[test]
-    fn a_process_that_is_always_late_forms_a_ring() {
-        let mut node = Node::among(2);
-        let has_proposed = (0..4).any(|_| {
-            node.now = node.now + Duration::from_secs(2);
-            node.hears(1, &[(2, ids([]))]) == Some(ids([1, 2]))
-        });
-        assert!(has_proposed);
-    }
-
-    #[test]
-    fn member_that_was_away_only_excludes_those_that_no_longer_answer() {
-        let accuses = (3, ids([2]));
-        for (joins, failed) in [
-            (&[(2, ids([])), accuses.clone()][..], ids([3])),
-            (&[accuses], ids([2])),
-        ] {
-            let mut node = Node::new();
-            node.ring.cx.installed.members = ids([1, 2, 3]);
-            node.ring.set_need(node.now, Some(Cause::Program));
-            assert_eq!(node.hears(1000, &[(2, ids([]))]), None);
-            node.hears(250, &joins[..joins.len() - 1]);
-            for _ in 0..50 {
-                if node.ring.cx.lists.failed().is_empty() {
-                    node.hears(50, joins);
-                }
-            }
-            assert_eq!(node.ring.cx.lists.failed(), failed);
-        }
-    }
-
-    #[test]
-    fn heard_nodes_are_reinstated() {
-        let mut node = Node::new();
-        let apart = [(2, ids([])), (3, ids([1]))];
-        assert_eq!(node.hears(700, &apart), None);
-        assert_eq!(node.ring.cx.lists.failed(), [], "reinstated");
-        let together = [(2, ids([])), (3, ids([]))];
-        assert_eq!(node.hears(100, &together), Some(ids([1, 2, 3])));
-    }
-
-    #[test]
-    fn node_that_keeps_accusing_us_is_declared_failed() {
-        let mut node = Node::new();
-        assert_eq!(node.hears(700, &[(2, ids([])), (3, ids([1, 2]))]), None);
-        assert_eq!(node.ring.cx.lists.failed(), [], "reinstated");
-        let insists = [(2, ids([3])), (3, ids([1, 2]))];
-        assert_eq!(node.hears(300, &insists), Some(ids([1, 2])));
-    }
-
-    #[test]
-    fn outdated_failed_list_is_ignored() {
-        let mut node = Node::new();
-        node.ring.cx.installed.members = ids([1, 2, 3]);
-        let old = [(2, ids([1, 3])), (3, ids([]))];
-        for (seq, failed) in [(2, ids([])), (1, ids([2]))] {
-            node.ring.cx.installed.ring_id.seq = seq;
-            node.hears(200, &old);
-            assert_eq!(node.ring.cx.lists.failed(), failed);
-        }
-    }
-
-    #[test]
-    fn unchanged_failed_lists_end_reinstatement() {
-        let mut node = Node::among(4);
-        node.ring.cx.installed.members = ids([1, 2, 4]);
-        let corosync = [(2, ids([3])), (3, ids([])), (4, ids([]))];
-        assert_eq!(node.hears(1500, &corosync), None);
-        assert_eq!(node.ring.cx.reinstatements, 1);
-    }
-
-    #[test]
-    fn outvoted_node_is_left_out() {
-        let mut node = Node::among(4);
-        let old_files = [(2, ids([4])), (3, ids([4])), (4, ids([]))];
-        let ring = node.hears(700, &old_files);
-        assert_eq!(ring, Some(ids([1, 2, 3])));
-        let mut node = Node::among(3);
-        let no_path = [(2, ids([3])), (3, ids([2]))];
-        assert_eq!(node.hears(700, &no_path), None);
-        assert_eq!(node.ring.cx.lists.failed(), [], "neither has more");
-    }
-
-    #[test]
-    fn first_join_that_excludes_a_silent_member_counts_for_consensus() {
-        let mut node = Node::new();
-        node.ring.cx.installed.members = ids([1, 2, 3]);
-        assert_eq!(node.hears(100, &[(2, ids([]))]), None);
-        assert_eq!(node.hears(50, &[(2, ids([3]))]), Some(ids([1, 2])));
-    }
-
-    #[test]
-    fn silent_node_is_failed_once_a_peer_declares_it() {
-        let mut node = Node::new();
-        assert_eq!(node.hears(250, &[(2, ids([3]))]), None);
-        assert_eq!(node.hears(200, &[(2, ids([3]))]), Some(ids([1, 2])));
-    }
-}
+pub(super) mod tests;

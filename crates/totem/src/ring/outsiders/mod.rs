@@ -26,6 +26,8 @@ pub(super) struct Outsiders {
     refused: BTreeSet<NodeId>,
     /// Nodes that were left out of a ring although they called, and have not been on one since.
     left_out: BTreeSet<NodeId>,
+    /// Outsiders that were candidates again, in vain, whether or not this node has heard them.
+    failed_again: BTreeSet<NodeId>,
     /// Time of a node's last message from outside the ring, even if its attempts to join are ignored.
     last: BTreeMap<NodeId, Instant>,
     /// When a node began to call without trying to join, or was last reported for it.
@@ -70,6 +72,7 @@ impl Outsiders {
         self.last.remove(&node);
         self.refused.remove(&node);
         self.left_out.remove(&node);
+        self.failed_again.remove(&node);
         self.nodes.remove(&node);
         self.pauses.remove(&node);
     }
@@ -78,6 +81,7 @@ impl Outsiders {
     pub(super) fn forget(&mut self) {
         self.nodes.clear();
         self.left_out.clear();
+        self.failed_again.clear();
         self.pauses.clear();
     }
 
@@ -103,6 +107,9 @@ impl Outsiders {
         let called = core::mem::take(&mut self.called);
         let refused = core::mem::take(&mut self.refused);
         self.nodes.retain(|node, _| !members.contains(node));
+        self.failed_again.retain(|node| !members.contains(node));
+        self.failed_again
+            .extend(failed.iter().filter(|node| self.nodes.contains_key(node)));
         let Some(suspect_timeout) = timing.suspect_timeout().filter(|_| members.len() > 1) else {
             // A node that is alone has no ring to interrupt.
             self.forget();
@@ -147,7 +154,8 @@ impl Outsiders {
     ) -> Duration {
         let before = self.pauses.get(&node).copied();
         let in_a_row = match before {
-            Some((count, end)) if now <= end + longest => count + 1,
+            // The attempt in between may itself have taken two such timeouts.
+            Some((count, end)) if now <= end + longest * 3 => count + 1,
             _ => 0,
         };
         let pause = shortest
@@ -160,6 +168,10 @@ impl Outsiders {
     /// Returns true if the last ring was formed without this node although it was a candidate.
     pub(super) fn contains(&self, node: NodeId) -> bool {
         self.nodes.contains_key(&node)
+    }
+
+    pub(super) fn has_failed_again(&self, node: NodeId) -> bool {
+        self.failed_again.contains(&node)
     }
 
     /// Returns true if this node's attempts to join are still ignored.

@@ -1,0 +1,183 @@
+//! Tests of the gather phase.
+
+use super::super::{Cause, Output, Ring, RingConfig, Source};
+use super::*;
+use crate::wire::{Frame, Writer};
+
+pub(in crate::ring) struct Silence;
+
+impl Source for Silence {
+    fn backlog(&self) -> u32 {
+        0
+    }
+
+    fn room_for_next(&self) -> Option<usize> {
+        None
+    }
+
+    fn write_next(&mut self, _: &mut Writer, _: usize) {}
+}
+
+fn ids<const N: usize>(ids: [u32; N]) -> Vec<NodeId> {
+    ids.map(NodeId).to_vec()
+}
+
+/// Node 1, which receives JOINs from the others every 50 ms.
+struct Node {
+    all: Vec<NodeId>,
+    ring: Ring,
+    now: Instant,
+}
+
+impl Node {
+    fn new() -> Self {
+        Self::among(3)
+    }
+
+    fn among(count: u32) -> Self {
+        let now = Instant::ZERO;
+        let all: Vec<_> = (1..=count).map(NodeId).collect();
+        let config = RingConfig::new(NodeId(1), all.clone());
+        let ring = Ring::new(config, 0, 0, now);
+        Self { all, ring, now }
+    }
+
+    /// Repeats JOINs with these lists for `millis`. Returns the members of the ring that the node proposes, if any.
+    fn hears(&mut self, millis: u64, says: &[(u32, Vec<NodeId>)]) -> Option<Vec<NodeId>> {
+        let until = self.now + Duration::from_millis(millis);
+        while self.now < until {
+            for (from, failed) in says {
+                let join = Join {
+                    header: Header {
+                        encapsulated: self.ring.cx.stance().encode(),
+                        ..Header::new(NodeId(*from))
+                    },
+                    system_from: NodeId(*from),
+                    ring_seq: 1,
+                    proc_list: self.all.clone(),
+                    failed_list: failed.clone(),
+                };
+                let datagram = join.encode();
+                self.ring.handle_datagram(self.now, &datagram, &mut Silence);
+            }
+            self.now = self.now + Duration::from_millis(50);
+            self.ring.handle_timeout(self.now, &mut Silence);
+            while let Some(output) = self.ring.poll_output() {
+                if let Output::Transmit { bytes, .. } = output
+                    && let Ok(Frame::Commit(token)) = Frame::decode(&bytes)
+                {
+                    return Some(token.members.iter().map(|&(node, _)| node).collect());
+                }
+            }
+        }
+        None
+    }
+}
+
+#[test]
+fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
+    let mut node = Node::new();
+    assert_eq!(node.hears(50, &[(2, ids([]))]), None);
+    node.ring.gather(GatherReason::TokenLost);
+    assert_eq!(node.hears(4000, &[]), None);
+    assert_eq!(node.hears(2000, &[(2, ids([]))]), None);
+    assert_eq!(node.ring.cx.lists.failed(), []);
+}
+
+#[test]
+fn a_process_that_is_always_late_forms_a_ring() {
+    let mut node = Node::among(2);
+    let has_proposed = (0..4).any(|_| {
+        node.now = node.now + Duration::from_secs(2);
+        node.hears(1, &[(2, ids([]))]) == Some(ids([1, 2]))
+    });
+    assert!(has_proposed);
+}
+
+#[test]
+fn member_that_was_away_only_excludes_those_that_no_longer_answer() {
+    let accuses = (3, ids([2]));
+    for (joins, failed) in [
+        (&[(2, ids([])), accuses.clone()][..], ids([3])),
+        (&[accuses], ids([2])),
+    ] {
+        let mut node = Node::new();
+        node.ring.cx.installed.members = ids([1, 2, 3]);
+        node.ring.set_need(node.now, Some(Cause::Program));
+        assert_eq!(node.hears(1000, &[(2, ids([]))]), None);
+        node.hears(250, &joins[..joins.len() - 1]);
+        for _ in 0..50 {
+            if node.ring.cx.lists.failed().is_empty() {
+                node.hears(50, joins);
+            }
+        }
+        assert_eq!(node.ring.cx.lists.failed(), failed);
+    }
+}
+
+#[test]
+fn heard_nodes_are_reinstated() {
+    let mut node = Node::new();
+    let apart = [(2, ids([])), (3, ids([1]))];
+    assert_eq!(node.hears(700, &apart), None);
+    assert_eq!(node.ring.cx.lists.failed(), [], "reinstated");
+    let together = [(2, ids([])), (3, ids([]))];
+    assert_eq!(node.hears(100, &together), Some(ids([1, 2, 3])));
+}
+
+#[test]
+fn node_that_keeps_accusing_us_is_declared_failed() {
+    let mut node = Node::new();
+    assert_eq!(node.hears(700, &[(2, ids([])), (3, ids([1, 2]))]), None);
+    assert_eq!(node.ring.cx.lists.failed(), [], "reinstated");
+    let insists = [(2, ids([3])), (3, ids([1, 2]))];
+    assert_eq!(node.hears(300, &insists), Some(ids([1, 2])));
+}
+
+#[test]
+fn outdated_failed_list_is_ignored() {
+    let mut node = Node::new();
+    node.ring.cx.installed.members = ids([1, 2, 3]);
+    let old = [(2, ids([1, 3])), (3, ids([]))];
+    for (seq, failed) in [(2, ids([])), (1, ids([2]))] {
+        node.ring.cx.installed.ring_id.seq = seq;
+        node.hears(200, &old);
+        assert_eq!(node.ring.cx.lists.failed(), failed);
+    }
+}
+
+#[test]
+fn unchanged_failed_lists_end_reinstatement() {
+    let mut node = Node::among(4);
+    node.ring.cx.installed.members = ids([1, 2, 4]);
+    let corosync = [(2, ids([3])), (3, ids([])), (4, ids([]))];
+    assert_eq!(node.hears(1500, &corosync), None);
+    assert_eq!(node.ring.cx.reinstatements, 1);
+}
+
+#[test]
+fn outvoted_node_is_left_out() {
+    let mut node = Node::among(4);
+    let old_files = [(2, ids([4])), (3, ids([4])), (4, ids([]))];
+    let ring = node.hears(700, &old_files);
+    assert_eq!(ring, Some(ids([1, 2, 3])));
+    let mut node = Node::among(3);
+    let no_path = [(2, ids([3])), (3, ids([2]))];
+    assert_eq!(node.hears(700, &no_path), None);
+    assert_eq!(node.ring.cx.lists.failed(), [], "neither has more");
+}
+
+#[test]
+fn first_join_that_excludes_a_silent_member_counts_for_consensus() {
+    let mut node = Node::new();
+    node.ring.cx.installed.members = ids([1, 2, 3]);
+    assert_eq!(node.hears(100, &[(2, ids([]))]), None);
+    assert_eq!(node.hears(50, &[(2, ids([3]))]), Some(ids([1, 2])));
+}
+
+#[test]
+fn silent_node_is_failed_once_a_peer_declares_it() {
+    let mut node = Node::new();
+    assert_eq!(node.hears(250, &[(2, ids([3]))]), None);
+    assert_eq!(node.hears(200, &[(2, ids([3]))]), Some(ids([1, 2])));
+}
