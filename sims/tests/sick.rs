@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
+use ringwright_sims::Cluster;
 use ringwright_sims::script::{End, Link, Store};
 use ringwright_totem::wire::Kind;
 
@@ -190,11 +191,104 @@ fn small_rings_give_way_to_a_majority_that_is_connected() {
                 .pass(Duration::from_millis(gap));
         }
         c.pass(Duration::from_secs(50));
-        // A ring with a broken path in it may still fall apart, but not for good.
-        let has_quorum = |_: &u32| {
-            c.pass(Duration::from_secs(1));
-            (1..=nodes).filter(|node| c.is_quorate(*node)).count() * 2 > nodes as usize
+        let idle = seconds_without_service(&mut c, nodes);
+        assert!(idle <= 6, "{cuts:?}: {idle}");
+    }
+}
+
+/// Lets each node send once a second for a minute. Returns the seconds in which no quorate majority delivered anything.
+fn seconds_without_service(c: &mut Cluster, nodes: u32) -> usize {
+    let is_lost = |_: &u32| {
+        let before: Vec<_> = (1..=nodes).map(|it| (it, c.delivered(it).len())).collect();
+        for node in 1..=nodes {
+            c.multicast(node, 20);
+        }
+        c.pass(Duration::from_secs(1));
+        let serves = |(node, count): &&(u32, usize)| {
+            c.is_quorate(*node) && c.delivered(*node).len() > *count
         };
-        assert!((0..60).filter(has_quorum).count() > 30, "{cuts:?}");
+        before.iter().filter(serves).count() * 2 <= before.len()
+    };
+    (0..60).filter(is_lost).count()
+}
+
+/// The outsider is unheard, deaf to a member, or both. In the last case, two outsiders keep changing their minds.
+#[test]
+fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
+    for (nodes, cuts, most) in [
+        (3, &[23, 32][..], 0),
+        (3, &[31], 0),
+        (5, &[45], 0),
+        (5, &[34, 24], 8),
+        (5, &[51, 31, 24, 25, 41, 23], 0),
+    ] {
+        let mut c = idle(settings(&conf(nodes, PATIENT), &[], 1));
+        for cut in cuts {
+            c.cut_one_way(&[cut / 10], &[cut % 10])
+                .pass(Duration::from_secs(2));
+        }
+        let idle = seconds_without_service(c.pass(Duration::from_secs(40)), nodes);
+        assert!(idle <= most, "{cuts:?}: {idle}");
+        assert!(c.heal().until_one_ring() < Duration::from_secs(12));
+    }
+}
+
+/// With all of its requests, the token would be as late as the messages.
+#[test]
+fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
+    for (totem, late_len, victim) in [
+        (PATIENT, 400, 1),
+        (PATIENT, 300, 3),
+        (FAST, 400, 2),
+        ("", 400, 2),
+    ] {
+        let mut c = idle(settings(&conf(3, totem), &[], 1));
+        let (others, rings) = (without(3, &[victim]), c.rings(1).len());
+        let late = Link {
+            rate: 2000,
+            late_len,
+            late: Duration::from_secs(1),
+            ..Link::default()
+        };
+        c.link(&others, &[victim], late.clone())
+            .link(&[victim], &others, late);
+        for node in [1, 2, 3].repeat(60) {
+            c.multicast(node, 1400);
+        }
+        c.until_settled();
+        assert_eq!(c.rings(1).len(), rings, "{totem}, {late_len}");
+    }
+}
+
+/// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
+#[test]
+fn a_fast_ring_keeps_its_members_while_messages_trickle() {
+    for (shared, queue, bursts_before) in [
+        (End::Sender, 400, 0),
+        (End::Receiver, 400, 4),
+        (End::Sender, 50, 4),
+    ] {
+        let mut c = idle(settings(&conf(8, ""), &[], 1));
+        let (all, rings) = (without(8, &[]), c.rings(2).len());
+        for burst in 0..=bursts_before {
+            if burst == bursts_before {
+                let narrow = Link {
+                    rate: 2000,
+                    queue: Duration::from_millis(queue),
+                    shared: Some(shared),
+                    ..Link::default()
+                };
+                c.link(&all, &all, narrow);
+            }
+            for _ in 0..8 {
+                c.multicast(2, 60_000);
+            }
+            c.pass(Duration::from_secs(1));
+        }
+        let since = c.pass(Duration::from_secs(30)).rings(2).split_off(rings);
+        assert!(
+            since.iter().all(|it| it.members.len() == 8),
+            "{shared:?}, {queue}"
+        );
     }
 }

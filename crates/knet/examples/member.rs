@@ -173,7 +173,10 @@ impl Member {
                             .map_err(|e| format!("{e:?}"))?;
                     }
                     // This example doesn't ping hosts.
-                    Output::Relayed(_) | Output::Gone(_) | Output::Restarted(_) => {}
+                    Output::Relayed(_)
+                    | Output::Trickling(_)
+                    | Output::Gone(_)
+                    | Output::Restarted(_) => {}
                     Output::Event(event) => println!("{now}: {event:?}"),
                 }
             }

@@ -112,6 +112,8 @@ pub enum Output {
     /// The answer to an [`Input::Check`]: this node is reached through another member, or a long message of it is arriving, so the ring
     /// must not take its host for dead.
     Relayed(NodeId),
+    /// Full fragments of one message of this node have been arriving for 10 ms. Repeated at most that often.
+    Trickling(NodeId),
     /// This node's process is gone: its port is reported closed, no link to it is left, and it hasn't answered for at least
     /// [`LinkHint::CHECK_TIME`](ringwright_totem::ring::LinkHint::CHECK_TIME).
     Gone(NodeId),

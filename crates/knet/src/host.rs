@@ -62,6 +62,8 @@ pub(crate) struct Host {
     pub(crate) checked: Option<Instant>,
     /// True if a part of a long message has arrived since then, even a duplicate or one for another node.
     pub(crate) is_sending: bool,
+    /// The message that its last full fragment belonged to, and when that began to arrive or was last reported as slow.
+    pub(crate) arriving: Option<(u16, Instant)>,
     /// Pings through a relay: those without an answer, when the last one left, and when the last answered one did.
     pub(crate) relay_questions: Questions,
     pub(crate) relay_asked: Option<Instant>,
@@ -85,6 +87,7 @@ impl Host {
             reported: Reach::None,
             checked: None,
             is_sending: false,
+            arriving: None,
             relay_questions: Questions::default(),
             relay_asked: None,
             relay_answered: None,

@@ -121,6 +121,7 @@ impl Step {
                 }
                 Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
                 Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
+                Output::Trickling(peer) => inputs.push(hint(LinkHint::Trickling(peer))),
                 Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
                 Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
                 Output::Event(ringwright_knet::Event::LinkUp { node, .. }) => {

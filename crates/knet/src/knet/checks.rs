@@ -9,7 +9,7 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
 use crate::link::CHECK_INTERVAL;
-use crate::packet::{Body, RelayedPing};
+use crate::packet::{Body, Data, RelayedPing};
 use crate::policy::LinkSet;
 use crate::{DropReason, Output, Rejected};
 
@@ -17,6 +17,8 @@ use crate::{DropReason, Output, Rejected};
 const REPEAT_MAX: Duration = Duration::from_millis(20);
 /// Silence after which a path counts as broken: the ring would have excluded a dead host by then. A large one takes longer.
 const BROKEN_SILENCE: Duration = Duration::from_secs(1);
+/// The longest message takes this long at 50 Mbit/s.
+const TRICKLE: Duration = Duration::from_millis(10);
 
 impl Knet {
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
@@ -41,6 +43,21 @@ impl Knet {
             self.ask_through_relay(now, index);
         }
         Ok(())
+    }
+
+    /// Reports a message that arrives slowly. Its last fragment doesn't count, since that also passes a path that drops long datagrams.
+    pub(super) fn time_fragment(&mut self, now: Instant, index: usize, data: &Data<'_>) {
+        if !(1..data.fragments).contains(&data.fragment) {
+            return;
+        }
+        let host = &mut self.hosts[index];
+        if let Some((_, since)) = host.arriving.filter(|(seq, _)| *seq == data.seq) {
+            if now < since + TRICKLE {
+                return;
+            }
+            self.outbox.outputs.push_back(Output::Trickling(host.id));
+        }
+        host.arriving = Some((data.seq, now));
     }
 
     /// Pings the host at `index` through its relay, unless it has none, or the answer to the last such ping may still be on its way.

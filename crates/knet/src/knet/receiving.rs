@@ -89,6 +89,7 @@ impl Knet {
                 self.note_data(now, index, data.broadcast);
                 self.admit(now, index, number)?;
                 self.data(index, &data)?;
+                self.time_fragment(now, index, &data);
             }
             Body::Detour(detour) => {
                 received.data.add(len);

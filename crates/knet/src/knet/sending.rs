@@ -42,7 +42,7 @@ impl Knet {
         // A full queue drops the end of a burst, so each begins with another node, and each copy with another fragment.
         let fragments = self.sealed.len();
         let place = match (fragments, copy) {
-            (1, _) => 0,
+            (1, _) if message.len() < self.payload / 2 => 0,
             (_, 0) => spread(self.seq(), hosts.len()) * fragments,
             _ => spread(copy, hosts.len() * fragments),
         };

@@ -133,7 +133,11 @@ fn answer(knet: &mut Knet, now: Instant, answers: u8) {
             }
             Some(Output::Deliver { message, .. }) => assert!(message.len() <= MESSAGE_LEN_MAX),
             Some(
-                Output::Event(_) | Output::Relayed(_) | Output::Gone(_) | Output::Restarted(_),
+                Output::Event(_)
+                | Output::Relayed(_)
+                | Output::Trickling(_)
+                | Output::Gone(_)
+                | Output::Restarted(_),
             ) => {}
         }
     }

@@ -76,7 +76,6 @@ struct Layer {
     outgoing: Vec<(Path, Bytes)>,
     /// Number of datagrams already sent.
     sent: usize,
-    flushes: u16,
     /// Messages for the node.
     arrived: Batch,
     hints: VecDeque<LinkHint>,
@@ -163,6 +162,7 @@ impl Layer {
                 } => self.outgoing.push(((link, to, kind), bytes)),
                 Output::Deliver { message, .. } => self.arrived.push_back(message),
                 Output::Relayed(node) => self.hints.push_back(LinkHint::Relayed(node)),
+                Output::Trickling(node) => self.hints.push_back(LinkHint::Trickling(node)),
                 Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
                 Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
                 Output::Event(Event::Caller(node)) => {
@@ -229,7 +229,6 @@ impl KnetSocket {
                 clock,
                 outgoing: Vec::new(),
                 sent: 0,
-                flushes: 0,
                 arrived: Batch::new(),
                 hints: VecDeque::new(),
                 callers: knet.callers.clone(),
@@ -330,8 +329,7 @@ impl KnetSocket {
         // An earlier call may have been cancelled.
         layer.outgoing.drain(..layer.sent);
         layer.sent = 0;
-        layer.flushes = layer.flushes.wrapping_add(1);
-        group(&mut layer.outgoing, layer.flushes, end_with_token);
+        group(&mut layer.outgoing, end_with_token);
         let mut reports = Vec::new();
         let mut rest = &layer.outgoing[..];
         while let Some(&((link, to, kind), _)) = rest.first() {
@@ -370,22 +368,17 @@ impl KnetSocket {
     }
 }
 
-/// Groups datagrams by destination. Each `turn` begins with another one, or a full queue would always drop those of the same node.
+/// Groups datagrams by destination. The protocol lets the nodes take turns at the head of a long message, and its choice stays first.
 ///
 /// If they `end_with_token`, its destination stays last. A token that overtook the messages for other nodes would hide the queue of a
 /// narrow uplink from flow control.
-fn group<A: Copy + Ord>(
-    outgoing: &mut [((u8, A, PacketType), Bytes)],
-    turn: u16,
-    end_with_token: bool,
-) {
+fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)], end_with_token: bool) {
     let last = outgoing
         .iter()
         .rfind(|((.., kind), _)| *kind == PacketType::Data);
     let last = last.filter(|_| end_with_token).map(|((_, to, _), _)| *to);
-    // Steps of the golden ratio spread evenly.
-    let index = (usize::from(turn.wrapping_mul(40_503)) * outgoing.len()) >> 16;
-    let first = outgoing.get(index).map(|((_, to, _), _)| *to);
+    let longest = outgoing.iter().rev().max_by_key(|(_, bytes)| bytes.len());
+    let first = longest.map(|((_, to, _), _)| *to);
     outgoing.sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, Some(*to) < first, *to));
 }
 
@@ -520,19 +513,16 @@ mod tests {
         let data = [2, 3, 4, 2, 3, 4, 2].map(|to| (0, to, PacketType::Data));
         let all = data.into_iter().chain([(0, 3, PacketType::Ping)]);
         let mut outgoing: Vec<_> = all.map(|key| (key, Bytes::new())).collect();
-        group(&mut outgoing, 0, true);
+        group(&mut outgoing, true);
         let order: Vec<_> = outgoing.iter().map(|((_, to, _), _)| *to).collect();
         assert_eq!(order, [3, 3, 3, 4, 4, 2, 2, 2]);
     }
 
     #[test]
-    fn the_nodes_take_turns_at_the_head_of_a_burst() {
-        let firsts = [0, 1, 2, 3, 4].map(|turn| {
-            let mut outgoing =
-                [2, 2, 3, 3, 4, 4].map(|to| ((0, to, PacketType::Data), Bytes::new()));
-            group(&mut outgoing, turn, false);
-            outgoing[0].0.1
-        });
-        assert_eq!(firsts, [2, 3, 2, 4, 3]);
+    fn the_first_receiver_of_a_long_message_stays_first() {
+        let mut outgoing = [(2, 1), (3, 9), (4, 9), (2, 9)]
+            .map(|(to, len)| ((0, to, PacketType::Data), Bytes::from(vec![0; len])));
+        group(&mut outgoing, false);
+        assert_eq!(outgoing.map(|((_, to, _), _)| to), [3, 4, 2, 2]);
     }
 }

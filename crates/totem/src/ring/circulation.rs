@@ -38,7 +38,9 @@ pub(super) struct Circulation {
     /// `aru` and `seq` of the token at its previous visit.
     last_aru: Seq,
     last_seq: Seq,
-    /// This node's own `aru` at that visit.
+    /// Two consecutive tokens showed that all members have the messages up to this one, so they can no longer be requested.
+    pub(super) safe: Seq,
+    /// This node's own `aru` at the previous visit.
     own_aru: Seq,
     /// Consecutive visits without new messages.
     seq_unchanged: u32,
@@ -123,9 +125,9 @@ impl Circulation {
         cx.note_visit();
         self.note_load(cx, token);
         self.note_pace(cx, token);
-        let safe = Seq(token.aru).earlier(self.last_aru);
+        self.safe = Seq(token.aru).earlier(self.last_aru);
         self.length
-            .on_visit(safe, cx.timing.max_messages, token.floor.is_some());
+            .on_visit(self.safe, cx.timing.max_messages, token.floor.is_some());
         self.token_seq = Seq(token.token_seq);
         Some(core::mem::replace(&mut self.last_aru, Seq(token.aru)))
     }
@@ -346,13 +348,18 @@ impl Circulation {
         (encapsulated, max): (u8, u32),
     ) -> u32 {
         let (mut sent, mut bytes) = (0, 0);
+        let length = if cx.is_corosync() {
+            usize::MAX
+        } else {
+            self.length.max()
+        };
         while sent < max.min(self.spare)
             && self.budget.has_room()
             && let Some(message) = cx.multicast_message(
                 seq.next(),
                 encapsulated,
                 source,
-                self.budget.packet_max().min(self.length.max()),
+                self.budget.packet_max().min(length),
             )
         {
             self.spend(cx, &message.datagram);
@@ -417,14 +424,17 @@ impl Circulation {
     /// Returns true if this node has to give up on a missing message.
     ///
     /// corosync only counts visits: that takes less than a second on a busy ring, when the message may just be late, and half an hour
-    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle waits no longer.
+    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle only waits longer while
+    /// fragments trickle in.
     fn has_missed_for_too_long(&self, cx: &Context) -> bool {
         let is_counted = self.aru_unchanged > cx.timing.fail_recv_const;
         if cx.is_corosync() {
             return is_counted;
         }
-        let is_late = cx.now.since(self.aru_since) > cx.timing.token + cx.timing.consensus;
-        is_late && (is_counted || self.is_quiet(cx) && !cx.mode.is_patient())
+        let is_late = |since| cx.now.since(since) > cx.timing.token + cx.timing.consensus;
+        let is_hopeless =
+            self.is_quiet(cx) && !cx.mode.is_patient() && cx.pings.trickled.is_none_or(is_late);
+        is_late(self.aru_since) && (is_counted || is_hopeless)
     }
 
     /// Forwards the token, or holds it for a while if no node has anything to send.

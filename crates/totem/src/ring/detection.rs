@@ -23,6 +23,8 @@ pub enum LinkHint {
     ProcessGone(NodeId),
     /// A new process of this node has answered, so the member is gone. That is its own word, and counts even without early detection.
     Restarted(NodeId),
+    /// Full fragments of a long message are arriving from this node, but slowly: its path is narrow, not broken.
+    Trickling(NodeId),
 }
 
 impl LinkHint {

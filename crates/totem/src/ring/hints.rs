@@ -35,6 +35,7 @@ impl Ring {
                 self.cx.pings.on_alive(node, now);
                 self.cx.arrivals.on_host(node, now);
             }
+            LinkHint::Trickling(node) => self.cx.pings.on_trickle(node, now),
             LinkHint::PortUnreachable(_) | LinkHint::ProcessGone(_) | LinkHint::LinkDown => {}
         }
         self.process_loopback(source);

@@ -47,6 +47,8 @@ struct Host {
     answered: Option<Instant>,
     /// Its node was heard since the token was last here.
     spoke: bool,
+    /// When a message of its node was last seen to trickle in.
+    trickled: Option<Instant>,
 }
 
 impl Host {
@@ -88,6 +90,8 @@ pub(super) struct Pings {
     is_marked: bool,
     /// No trial needs attention before this time.
     next_trial: Instant,
+    /// When a message of any node was last seen to trickle in.
+    pub(super) trickled: Option<Instant>,
 }
 
 impl Pings {
@@ -177,6 +181,14 @@ impl Pings {
         }
     }
 
+    /// Records that a node's message trickles in. The answers of its host wait behind the copies for the other members.
+    pub(super) fn on_trickle(&mut self, node: NodeId, now: Instant) {
+        self.trickled = Some(now);
+        if let Some(host) = self.hosts.get_mut(&node) {
+            host.trickled = Some(now);
+        }
+    }
+
     /// Records a message of this ring. While those arrive, the token and the answers to pings may be waiting behind more of them,
     /// so silent hosts get their time again.
     pub(super) fn on_message(&mut self, now: Instant) {
@@ -192,9 +204,10 @@ impl Pings {
         self.silence
     }
 
-    /// Returns when a host has answered in this silence.
+    /// Returns when a host has answered in this silence, or its message last trickled in.
     pub(super) fn answered(&self, node: NodeId) -> Option<Instant> {
-        self.hosts.get(&node)?.answered
+        let host = self.hosts.get(&node)?;
+        host.answered.max(host.trickled)
     }
 
     /// Returns true if any host has answered in this silence.
@@ -240,11 +253,19 @@ impl Pings {
             return Vec::new();
         };
         let period = period.max(answered.since(asked) * 2);
+        // The queue may be on the way to this node, and then holds up the answers of all hosts.
+        let is_queued = self
+            .trickled
+            .is_some_and(|at| now < at + period * ONE_WAY_FACTOR);
         let is_silent = |node: &&NodeId| {
             self.hosts.get(node).is_some_and(|host| {
                 let is_judged =
                     host.trust == Trust::Full || is_alarmed && host.trust == Trust::Some;
-                let factor = if host.spoke { ONE_WAY_FACTOR } else { 1 };
+                let factor = if host.spoke || is_queued {
+                    ONE_WAY_FACTOR
+                } else {
+                    1
+                };
                 let period = (period * factor).max(host.round_trip * 4);
                 let is_over = |asked: Instant| asked.max(answered) + period <= now;
                 is_judged && host.answered.is_none() && host.asked.is_some_and(is_over)

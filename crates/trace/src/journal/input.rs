@@ -144,6 +144,12 @@ fn link_hint(hint: LinkHint) -> EntryBody {
                 .at(Detail::Inputs)
                 .with("node", node.0)
         }
+        LinkHint::Trickling(node) => {
+            let text = format!("a long message of node {node} is arriving slowly");
+            EntryBody::new("trickling", text)
+                .at(Detail::Inputs)
+                .with("node", node.0)
+        }
         LinkHint::LinkDown => {
             let text = "this node's own address or carrier is gone";
             EntryBody::new("unplugged", text).at(Detail::Rings)

@@ -270,8 +270,7 @@ impl Operational {
             floor.update(token, window);
         }
         let aru_before = self.circulation.accept(cx, token, window)?;
-        // Two consecutive tokens showed that all members have these messages, so they can no longer be requested.
-        let safe = Seq(token.aru).earlier(aru_before);
+        let safe = self.circulation.safe;
         window.free(safe.earlier(cx.installed.delivered));
         cx.note_spread(safe);
         let behind = self.exchange(cx, token, window, source);
