@@ -83,7 +83,9 @@ fn adopt(cx: &mut Context, join: &Join, asked: Instant) -> bool {
             && (answers(cx, node) || may_answer(cx, node, from, asked))
             && !is_outvoted(cx, node);
         if is_disputed {
-            cx.disputes.blame(node, cx.now);
+            // This node may have heard the accusation while it waited for a commit token, and the reply since.
+            let since = cx.disputes.since(from, node).unwrap_or(cx.now);
+            cx.disputes.blame(node, since);
         } else {
             news |= cx.fail(node);
         }
