@@ -155,8 +155,10 @@ fn is_due(cx: &Context, accuser: NodeId, node: NodeId) -> bool {
 /// 4. One was blamed first. On a path that is broken in one direction, that is the end which hears the other, and so can tell when
 ///    to call again.
 fn loser(cx: &Context, accuser: NodeId, node: NodeId) -> NodeId {
-    let was_away = cx.arrivals.deaf_since(accuser).is_some()
-        || cx.arrivals.precedes(node, accuser, cx.usual_answer());
+    // After a long silence the usual answer may seem to take longer than a gather phase.
+    let margin = cx.usual_answer().min(cx.timing.consensus / 2);
+    let was_away =
+        cx.arrivals.deaf_since(accuser).is_some() || cx.arrivals.precedes(node, accuser, margin);
     let first = cx.disputes.blamed_first(node, accuser);
     let is_echo = cx.disputes.is_blamed_from_outside(node);
     if was_away || (first == accuser || is_echo) && cx.stances.is_corosync(accuser) {
