@@ -142,8 +142,9 @@ impl Circulation {
         };
         if token.floor.is_some() {
             let (length, rest) = (cx.now.since(self.accepted), self.resting(cx));
-            // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer.
-            let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance());
+            // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer. The distance counts
+            // twice, as two rotations are judged together. Otherwise a low estimate of it would keep the budget from growing.
+            let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance() * 2);
             self.budget.renew(
                 Rotation {
                     carried,
