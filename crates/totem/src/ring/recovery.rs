@@ -212,7 +212,12 @@ impl Recovery {
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let gives_up = join.is_leave() || !self.awaits_last_token(cx);
-        (gives_up && concerns(cx, &self.members, join)).then(|| {
+        let is_concerned = concerns(cx, &self.members, join);
+        if is_concerned && !gives_up && !cx.is_large() {
+            // On a slow ring that wait outlasts the sender's wait for silent nodes, unless a large ring has lengthened that.
+            cx.answer_call(join.system_from);
+        }
+        (gives_up && is_concerned).then(|| {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);

@@ -47,14 +47,26 @@ impl Suspicions {
     /// Records a JOIN from a node. If datagrams to it were refused, further refusals are ignored for one token timeout, to avoid
     /// gathering repeatedly.
     pub(super) fn hear(&mut self, node: NodeId, now: Instant, timing: &Timing) {
-        let refused = |(_, reason): (Instant, Reason)| reason == Reason::Refused;
-        let quiet = if self.suspects.remove(&node).is_some_and(refused) {
+        let reason = self.suspects.remove(&node).map(|(_, reason)| reason);
+        let quiet = if reason == Some(Reason::Refused) {
             timing.token
         } else {
             timing.join * 2
         };
-        let until = self.heard.entry(node).or_default();
-        *until = (*until).max(now + quiet);
+        let mut spare = |node| {
+            let until = self.heard.entry(node).or_default();
+            *until = (*until).max(now + quiet);
+        };
+        spare(node);
+        if reason == Some(Reason::Unreachable) {
+            // The pings were wrong about this node, so the delay may be on our side, and the other answers on their way.
+            for (other, suspect) in &mut self.suspects {
+                if suspect.1 == Reason::Unreachable {
+                    *suspect = (now, Reason::Silent);
+                    spare(*other);
+                }
+            }
+        }
     }
 
     /// Clears all suspicions when a token arrives, because all members of its ring have forwarded it.
