@@ -232,7 +232,8 @@ impl Network {
                     let text = String::from_utf8(message[13..].to_vec()).unwrap();
                     self.delivered.push((self.now, node, text));
                 }
-                Output::Relayed(other) | Output::Trickling(other) => self.alive.push((node, other)),
+                Output::Relayed(other) => self.alive.push((node, other)),
+                Output::Trickling(_) => {}
                 Output::Gone(other) => self.gone.push((self.now, node, other)),
                 Output::Restarted(other) => self.restarted.push((node, other)),
                 Output::Event(event) => self.events.push((self.now, node, event)),
