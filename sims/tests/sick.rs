@@ -292,3 +292,31 @@ fn a_fast_ring_keeps_its_members_while_messages_trickle() {
         );
     }
 }
+
+/// The victim remembers a long rotation, and so expects the token later than the node that has restarted since.
+#[test]
+fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() {
+    let mut lost = Vec::new();
+    for (nodes, totem, victim, watcher, delay) in [
+        (3, "", 1, 2, 360),
+        (3, FAST, 3, 2, 360),
+        (5, FAST, 2, 3, 600),
+        (8, "", 7, 4, 450),
+        (20, FAST, 9, 6, 450),
+    ] {
+        let mut c = idle(settings(&conf(nodes, totem), &[], 1));
+        c.pause(watcher, Duration::from_millis(700))
+            .pass(Duration::from_secs(1));
+        c.crash(watcher).start(watcher, Store::Kept);
+        let rings = c.pass(Duration::from_secs(3)).rings(watcher).len();
+        let queue = Link {
+            delay: Duration::from_millis(delay),
+            ..Link::default()
+        };
+        c.link(&without(nodes, &[victim]), &[victim], queue);
+        if c.pass(Duration::from_secs(3)).rings(watcher).len() > rings {
+            lost.push((victim, nodes));
+        }
+    }
+    assert_eq!(lost, []);
+}

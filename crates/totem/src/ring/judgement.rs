@@ -63,6 +63,7 @@ impl Context {
     fn withdraw_suspicions(&mut self) {
         self.suspicions.forget();
         self.timers.cancel(Timer::Suspicion);
+        self.timers.cancel(Timer::Call);
         self.timers.cancel(Timer::Ping);
         if self.timers.is_set(Timer::TokenLoss) {
             self.start(Timer::TokenLoss, self.timing.token);

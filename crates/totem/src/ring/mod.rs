@@ -599,7 +599,7 @@ impl Ring {
                 Phase::Recovery(phase) => phase.circulation.release(&mut self.cx),
                 Phase::Gather(_) | Phase::Commit(_) => {}
             },
-            Timer::Merge | Timer::Floor | Timer::Linger => {
+            Timer::Merge | Timer::Call | Timer::Floor | Timer::Linger => {
                 if let Phase::Operational(phase) = &mut self.phase {
                     let next = phase.on_timer(&mut self.cx, timer, source);
                     self.enter(next);

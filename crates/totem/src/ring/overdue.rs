@@ -35,16 +35,18 @@ impl Context {
         !self.pings_members(self.installed.members.len()) || self.pings.are_settled()
     }
 
+    /// Returns the other members in the order of the token, beginning with this node's successor.
+    fn others_in_turn(&self) -> Vec<NodeId> {
+        let members = self.installed.members.iter();
+        let (before, after): (Vec<_>, Vec<_>) = members.partition(|it| **it < self.me);
+        after.into_iter().skip(1).chain(before).collect()
+    }
+
     /// Chooses the hosts to watch on a new ring.
     pub(super) fn ping_new_ring(&mut self, joined: &[NodeId]) {
-        let members = &self.installed.members;
-        let (before, after): (Vec<_>, Vec<_>) = members.iter().partition(|it| **it < self.me);
-        let others: Vec<_> = after.into_iter().skip(1).chain(before).collect();
-        let mut watched = others.clone();
-        if others.len() > SUCCESSORS {
-            watched.drain(SUCCESSORS..others.len() - 1);
-        }
-        let pinged = if members.len() > MEMBERS_MAX {
+        let others = self.others_in_turn();
+        let watched = neighbours(others.clone());
+        let pinged = if self.installed.members.len() > MEMBERS_MAX {
             watched.clone()
         } else {
             others
@@ -54,6 +56,7 @@ impl Context {
 
     /// The token was here: only trials are needed until it is overdue again, `rest` and some time from now.
     pub(super) fn expect_token(&mut self, rest: Duration) {
+        self.timers.cancel(Timer::Call);
         self.timers.cancel(Timer::Ping);
         if !self.pings_members(self.installed.members.len()) {
             return;
@@ -63,7 +66,20 @@ impl Context {
             self.output(Output::Ping(node));
         }
         let usual = rest.max(self.pace.longest());
-        self.start(Timer::Ping, usual + self.timing.retransmit() * 2);
+        let margin = self.timing.retransmit() * 2;
+        self.start(Timer::Ping, usual + margin);
+        // All members have seen the last rotations, but not all remember the same earlier ones.
+        let common = rest + self.pace.last_transit() + period / 2;
+        if common < usual {
+            self.start(Timer::Call, common + margin);
+        }
+    }
+
+    /// Asks the members that watch this node for the token. They may be pinging its host already, through a long queue.
+    pub(super) fn call_watchers(&mut self) {
+        for node in neighbours(self.others_in_turn().into_iter().rev().collect()) {
+            self.send_hold_cancel(Target::Node(node), None);
+        }
     }
 
     /// Pings the hosts again, until the token returns or `token` has passed. Returns those of `others` that are silent. Once this
@@ -99,4 +115,12 @@ impl Context {
         let period = period.max(self.pace.lateness(self.now) * 4);
         self.pings.silent(self.now, others, is_alarmed, period)
     }
+}
+
+/// Returns the first few of the other members, and the last.
+fn neighbours(mut others: Vec<NodeId>) -> Vec<NodeId> {
+    if others.len() > SUCCESSORS {
+        others.drain(SUCCESSORS..others.len() - 1);
+    }
+    others
 }

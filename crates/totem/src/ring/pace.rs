@@ -72,8 +72,12 @@ impl Pace {
 
     /// Only quicker rotations let a slow one be forgotten. The members are no nearer for having long been without a ring.
     fn transit(&self, now: Instant) -> Duration {
-        let [before, last] = self.last_transits;
-        self.transit.get(now).max(before.min(last))
+        self.transit.get(now).max(self.last_transit())
+    }
+
+    /// Returns the shorter of the last two rotations, without the token's rest.
+    pub(super) fn last_transit(&self) -> Duration {
+        self.last_transits[0].min(self.last_transits[1])
     }
 
     /// Records that a timer was handled this late.

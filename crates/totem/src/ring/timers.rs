@@ -29,6 +29,8 @@ pub(super) enum Timer {
     Suspicion,
     /// Reinstate failed nodes that are heard.
     Reinstate,
+    /// Another member may take the token for overdue: show it that this node is alive.
+    Call,
     /// The token is overdue: ping the other hosts.
     Ping,
     /// This node has the floor, and something to send or to answer.
@@ -37,7 +39,7 @@ pub(super) enum Timer {
     Linger,
 }
 
-const ALL: [Timer; 14] = [
+const ALL: [Timer; 15] = [
     Timer::TokenLoss,
     Timer::TokenRetransmit,
     Timer::Hold,
@@ -49,6 +51,7 @@ const ALL: [Timer; 14] = [
     Timer::Heartbeat,
     Timer::Suspicion,
     Timer::Reinstate,
+    Timer::Call,
     Timer::Ping,
     Timer::Floor,
     Timer::Linger,

@@ -162,6 +162,7 @@ impl Operational {
         match timer {
             Timer::Floor => return self.speak(cx, source),
             Timer::Linger => return self.end_lingering(cx, source),
+            Timer::Call => cx.call_watchers(),
             Timer::Merge => self.announce(cx),
             _ => {}
         }
