@@ -95,11 +95,16 @@ impl Context {
         Some(self.stretched(self.configured.suspect_timeout()?))
     }
 
+    /// Returns true if the installed ring has most of the listed nodes, whatever their votes.
+    pub(super) fn has_majority(&self) -> bool {
+        self.installed.members.len() * 2 > self.nodes.len()
+    }
+
     /// Returns true if an attempt to take a node back has already failed, and this ring is a majority without corosync.
     pub(super) fn has_tried_in_vain(&self, node: NodeId) -> bool {
         self.outsiders.has_failed_again(node)
             && self.installed.is_native
-            && self.installed.members.len() * 2 > self.nodes.len()
+            && self.has_majority()
             && !self.stances.is_corosync(node)
     }
 

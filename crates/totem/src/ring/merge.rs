@@ -77,7 +77,7 @@ impl Ring {
         let cx = &mut self.cx;
         let members = &cx.installed.members;
         let is_stranded = !is_quorate
-            && members.len() * 2 <= cx.nodes.len()
+            && !cx.has_majority()
             && !members.iter().any(|node| cx.stances.is_corosync(*node));
         cx.clique.set_stranded(is_stranded, cx.now, &cx.timing);
     }

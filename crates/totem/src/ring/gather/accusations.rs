@@ -52,7 +52,7 @@ pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, asked: Instant) -> b
 /// A node that is left out replies to all at once. A corosync that saw a reply to one would adopt it, and never take that back.
 fn reply(cx: &mut Context, join: &Join) -> bool {
     let (me, from) = (cx.me, join.system_from);
-    let is_outside = !cx.is_member(from) && cx.installed.members.len() * 2 <= cx.nodes.len();
+    let is_outside = !cx.is_member(from) && !cx.has_majority();
     let others: Vec<_> = if cx.is_corosync() || join.is_leave() {
         Vec::new()
     } else if is_outside && join.failed_list.len() * 2 < join.proc_list.len() {
