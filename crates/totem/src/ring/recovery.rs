@@ -213,8 +213,8 @@ impl Recovery {
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let gives_up = join.is_leave() || !self.awaits_last_token(cx);
         let is_concerned = concerns(cx, &self.members, join);
-        if is_concerned && !gives_up && !cx.is_large() {
-            // On a slow ring that wait outlasts the sender's wait for silent nodes, unless a large ring has lengthened that.
+        // On a slow ring that wait outlasts the sender's wait for silent nodes. A large one that is quick spares the answers.
+        if is_concerned && !gives_up && (!cx.is_large() || self.quickest > cx.join_interval()) {
             cx.answer_call(join.system_from);
         }
         (gives_up && is_concerned).then(|| {
