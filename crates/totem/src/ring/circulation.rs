@@ -314,7 +314,7 @@ impl Circulation {
         let in_vain = core::mem::take(&mut self.resent);
         let mut answered = 0;
         self.answered = cx.now;
-        rank_requests(cx, token, window);
+        rank_requests(token, window);
         token.rtr.retain(|request| {
             let may_answer =
                 request.ring_id == cx.ring_id && answered < allowed && self.budget.has_room();
@@ -398,7 +398,7 @@ impl Circulation {
     ) -> Result<(), FailedToReceive> {
         let aru = window.aru();
         let has_gained = core::mem::replace(&mut self.own_aru, aru) != aru;
-        if has_gained && token.aru != token.seq && self.is_quiet(cx) && !cx.is_corosync() {
+        if has_gained && token.aru != token.seq && self.is_quiet(cx) && token.floor.is_some() {
             // Retransmissions get through, so the token must not rest between them.
             self.wake(cx);
         }
@@ -547,9 +547,9 @@ fn start_heartbeat(cx: &mut Context) {
 }
 
 /// Puts the oldest requests first, and drops those that the token has no room for. Delivery waits for the oldest, and a full queue
-/// drops the end of a burst of answers.
-fn rank_requests(cx: &Context, token: &mut Token, window: &Window) {
-    if !cx.is_corosync() {
+/// drops the end of a burst of answers. Beside corosync, they stay in the order in which they were made.
+fn rank_requests(token: &mut Token, window: &Window) {
+    if token.floor.is_some() {
         token
             .rtr
             .sort_by_key(|it| Seq(it.seq).ahead_of(window.freed()));
@@ -558,7 +558,7 @@ fn rank_requests(cx: &Context, token: &mut Token, window: &Window) {
 }
 
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
-    let room = RTR_MAX.saturating_sub(if cx.is_corosync() { token.rtr.len() } else { 0 });
+    let room = RTR_MAX.saturating_sub(token.floor.map_or(token.rtr.len(), |_| 0));
     let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
     let mut overdue = window.overdue(Seq(token.seq), cx.timing.miss_count_const, room, |seq| {
         asks(token, seq)
@@ -570,7 +570,7 @@ fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
             ring_id,
             seq: seq.0,
         }));
-    rank_requests(cx, token, window);
+    rank_requests(token, window);
     overdue.retain(|seq| asks(token, *seq));
     if let Some(first) = overdue.first() {
         cx.event(Event::RetransmitRequested {
@@ -649,6 +649,20 @@ mod tests {
             ..Token::default()
         };
         assert_eq!(after_visits(token, 0).rtr, [open]);
+    }
+
+    #[test]
+    fn requests_keep_their_order_beside_corosync() {
+        let ring_id = crate::RingId::new(NodeId(1), 1);
+        let [old, new] = [1, 2].map(|seq| RetransmitRequest { ring_id, seq });
+        for (floor, expected) in [(None, [new, old]), (Some(Floor::default()), [old, new])] {
+            let token = Token {
+                rtr: vec![new, old],
+                floor,
+                ..Token::default()
+            };
+            assert_eq!(after_visits(token, 0).rtr, expected);
+        }
     }
 
     #[test]
