@@ -103,3 +103,17 @@ fn a_large_cluster_starts_with_few_packets() {
     let routes = network.log.iter().filter(|it| it.bytes[1] == 0x86).count();
     assert!(routes <= 16 * 15 * 3, "{routes} advertisements");
 }
+
+/// A full queue drops the end of a burst, which must not always hit the same node.
+#[test]
+fn receivers_take_turns_at_the_head_of_long_messages() {
+    let mut network = Network::new(4, 1, None);
+    network.run(MILLIS * 1000);
+    let mut heads = [0; 5];
+    for turn in 0..30 {
+        network.log.clear();
+        network.send(1, Target::All, &format!("{turn:5000}"));
+        heads[network.log[0].to as usize] += 1;
+    }
+    assert!(heads[2..].iter().all(|count| *count >= 8), "{heads:?}");
+}

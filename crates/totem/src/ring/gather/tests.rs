@@ -181,3 +181,88 @@ fn silent_node_is_failed_once_a_peer_declares_it() {
     assert_eq!(node.hears(250, &[(2, ids([3]))]), None);
     assert_eq!(node.hears(200, &[(2, ids([3]))]), Some(ids([1, 2])));
 }
+
+/// Returns the context of node 1 on a ring of five, and a JOIN of each of two members that declares the other failed.
+fn dispute(one: u32, other: u32) -> (Context, [Join; 2]) {
+    let all = ids([1, 2, 3, 4, 5]);
+    let mut cx = Context::new(RingConfig::new(NodeId(1), all.clone()), 0, 0, Instant::ZERO);
+    cx.lists.reset(&all);
+    cx.installed.members.clone_from(&all);
+    let joins = [(one, other), (other, one)].map(|(from, failed)| Join {
+        header: Header::new(NodeId(from)),
+        system_from: NodeId(from),
+        ring_seq: 1,
+        proc_list: all.clone(),
+        failed_list: ids([failed]),
+    });
+    (cx, joins)
+}
+
+/// Records a JOIN at this time without acting on it, like a node that waits for a commit token.
+fn overhear(cx: &mut Context, millis: u64, join: &Join) {
+    cx.now = Instant::ZERO + Duration::from_millis(millis);
+    cx.note_stance(join.system_from, cx.stance());
+    cx.arrivals.on_join(join.system_from, cx.now);
+    cx.disputes
+        .on_join(join, cx.me, &cx.installed.members, cx.now);
+}
+
+/// Repeats JOINs from this time on. Returns the first nodes that are declared failed.
+fn decide(cx: &mut Context, millis: u64, joins: [&Join; 2]) -> Vec<NodeId> {
+    for (at, join) in (millis..20_000).step_by(25).zip(joins.iter().cycle()) {
+        if cx.lists.failed().is_empty() {
+            overhear(cx, at, join);
+            learn(cx, join, Instant::ZERO);
+        }
+    }
+    cx.lists.failed().to_vec()
+}
+
+#[test]
+fn an_accusation_that_was_only_overheard_counts_before_the_reply() {
+    for (accuser, accused, gap) in [(2, 3, 1), (3, 2, 1), (5, 2, 50), (4, 5, 150)] {
+        let (mut cx, [accusation, reply]) = dispute(accuser, accused);
+        overhear(&mut cx, 100, &accusation);
+        let failed = decide(&mut cx, 100 + gap, [&reply, &accusation]);
+        assert_eq!(failed, ids([accused]), "{gap} ms");
+    }
+}
+
+#[test]
+fn an_accuser_that_was_away_goes_however_slow_the_ring_has_been() {
+    for (rotation, away) in [(1, 500), (2500, 4500), (1200, 3500), (30_000, 6000)] {
+        let (mut cx, [accusation, mut answer]) = dispute(2, 3);
+        answer.failed_list.clear();
+        for _ in 0..2 {
+            cx.pace
+                .note_transit(cx.now, Duration::from_millis(rotation));
+        }
+        overhear(&mut cx, 0, &answer);
+        let failed = decide(&mut cx, away, [&answer, &accusation]);
+        assert_eq!(failed, ids([2]), "{rotation} ms");
+    }
+}
+
+#[test]
+fn pings_that_were_wrong_about_one_node_fail_no_other_at_once() {
+    use super::super::suspicion::Reason::{Refused, Silent, Unreachable};
+    for (heard, other, millis) in [
+        (Unreachable, Unreachable, 1000),
+        (Unreachable, Refused, 50),
+        (Silent, Unreachable, 0),
+        (Refused, Unreachable, 0),
+    ] {
+        let (mut cx, _) = dispute(2, 3);
+        cx.suspicions.add(NodeId(2), cx.now, heard);
+        cx.suspicions.add(NodeId(3), cx.now, other);
+        cx.suspicions.hear(NodeId(2), cx.now, &cx.timing);
+        let due = cx
+            .suspicions
+            .due(NodeId(3), Duration::from_secs(1), &cx.timing);
+        assert_eq!(
+            due,
+            Some(cx.now + Duration::from_millis(millis)),
+            "{heard:?}, {other:?}"
+        );
+    }
+}
