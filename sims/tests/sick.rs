@@ -320,3 +320,30 @@ fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() 
     }
     assert_eq!(lost, []);
 }
+
+/// Under steady load no rotation is empty, so none shows the new distance alone.
+#[test]
+fn a_busy_ring_keeps_up_when_the_distance_grows() {
+    for (nodes, totem, delay) in [
+        (3, "", 60),
+        (3, "token: 3000", 150),
+        (5, "", 40),
+        (8, "token: 3000", 75),
+    ] {
+        let mut c = idle(settings(&conf(nodes, totem), &[], 1));
+        let (all, mut sent) = (without(nodes, &[]), Vec::new());
+        for &node in all.iter().cycle().take(400) {
+            sent.push(c.pass(Duration::from_millis(100)).multicast(node, 10_000));
+            if sent.len() == 20 {
+                let far = Link {
+                    delay: Duration::from_millis(delay),
+                    ..Link::default()
+                };
+                c.link(&all, &all, far);
+            }
+        }
+        let delivered = c.pass(Duration::from_secs(3)).delivered(1);
+        sent.retain(|message| !delivered.contains(message));
+        assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
+    }
+}

@@ -154,6 +154,8 @@ impl Circulation {
                 target,
                 cx.lists.proc().len(),
             );
+            let members = u32::try_from(cx.lists.candidates().count().max(1)).unwrap_or(1);
+            self.budget.probe(token.token_seq / members);
         } else {
             // corosync would use up whatever this node leaves.
             self.budget = Budget::default();

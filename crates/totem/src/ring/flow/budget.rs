@@ -21,6 +21,13 @@ const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 /// A rotation only shows that so many times its bytes would fit.
 const GROWTH_MAX: usize = 4;
 
+/// Under steady load, a distance that has grown looks like a narrow link. So after `PROBE_AFTER` rotations that few bytes seem to have
+/// slowed, members send nothing in the first `PROBE_LENGTH` of every `PROBE_PERIOD`. All then see three empty ones (Cardwell and
+/// others, "BBR", 2016).
+const PROBE_AFTER: u32 = 8;
+const PROBE_LENGTH: u32 = 4;
+const PROBE_PERIOD: u32 = 32;
+
 /// The load and the time between two visits of the token.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -41,6 +48,9 @@ pub(in crate::ring) struct Budget {
     previous: Rotation,
     /// Bytes that a rotation can carry.
     capacity: usize,
+    /// Rotations in a row that few bytes seem to have slowed, and the visits that are left of a probe.
+    pinched: u32,
+    probing: u32,
     /// True if the last rotation has left this node less than an equal share.
     is_short: bool,
     /// Bytes that this node may still send before the next visit; `None` if there is no limit.
@@ -77,12 +87,29 @@ impl Budget {
         if rest.is_zero() {
             self.note_distance(length, load.max(carried));
         }
+        let is_pinched = (BUSY_MIN..BYTES_MIN * GROWTH_MAX).contains(&load.max(carried))
+            && queued > target / 4 + previous.rest + rest;
+        self.pinched = if is_pinched {
+            self.pinched.saturating_add(1)
+        } else {
+            0
+        };
         let capacity = self.capacity.max(BYTES_MIN);
         let left = capacity.saturating_sub(carried);
         // Members that take the network for wider would otherwise starve this one.
         let share = capacity / members.max(1);
         let was_short = core::mem::replace(&mut self.is_short, left < share);
         self.left = Some(if was_short { left.max(share) } else { left });
+    }
+
+    /// Gives up this visit if the distance has to be measured anew. All members count the same `rotation`.
+    pub(in crate::ring) fn probe(&mut self, rotation: u32) {
+        if self.pinched >= PROBE_AFTER && rotation.is_multiple_of(PROBE_PERIOD) {
+            self.probing = PROBE_LENGTH;
+        }
+        if self.probing > 0 {
+            (self.probing, self.left) = (self.probing - 1, Some(0));
+        }
     }
 
     fn note_distance(&mut self, mut length: Duration, bytes: usize) {
