@@ -347,3 +347,31 @@ fn a_busy_ring_keeps_up_when_the_distance_grows() {
         assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
     }
 }
+
+/// 150 KB a second need packets of several datagrams at these distances.
+#[test]
+fn a_far_member_that_loses_a_few_datagrams_does_not_throttle_the_ring() {
+    for (nodes, delay, loss, senders) in [
+        (3, 100, 10, 1),
+        (3, 150, 5, 1),
+        (5, 100, 10, 2),
+        (3, 80, 20, 1),
+    ] {
+        let mut c = idle(settings(&conf(nodes, "token: 3000"), &[], 1));
+        let (near, mut sent) = (without(nodes, &[nodes]), Vec::new());
+        let far = |loss| Link {
+            delay: Duration::from_millis(delay),
+            loss,
+            ..Link::default()
+        };
+        c.link(&[nodes], &near, far(0))
+            .link(&near, &[nodes], far(loss))
+            .pass(Duration::from_secs(5));
+        for &node in near[..senders].iter().cycle().take(600) {
+            sent.push(c.pass(Duration::from_millis(100)).multicast(node, 15_000));
+        }
+        let delivered = c.pass(Duration::from_secs(4)).delivered(1);
+        sent.retain(|message| !delivered.contains(message));
+        assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
+    }
+}

@@ -15,6 +15,10 @@ const PACKET_SAFE: usize = 9000;
 /// been resent by then.
 const VISITS_MAX: u32 = 5;
 
+/// A datagram that is lost by chance has been replaced after this many visits, and this many bursts in a row rarely lose one.
+const VISITS_TO_REPAIR: u32 = 12;
+const LOSSES_IN_A_ROW: u8 = 3;
+
 /// After the first loss, the length only grows by this part at a time.
 const GROWTH: usize = 8;
 
@@ -32,7 +36,8 @@ struct Burst {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Length {
     max: usize,
-    has_lost: bool,
+    /// Watched bursts in a row that lost something; `None` if none ever has.
+    losses: Option<u8>,
     /// One burst is watched at a time, so that one overflow is answered once.
     watched: Option<Burst>,
 }
@@ -41,7 +46,7 @@ impl Default for Length {
     fn default() -> Self {
         Self {
             max: PACKET_SAFE,
-            has_lost: false,
+            losses: None,
             watched: None,
         }
     }
@@ -75,13 +80,18 @@ impl Length {
         let half = burst.bytes / 2;
         if burst.last.follows(safe) {
             if burst.visits == VISITS_MAX {
+                self.max = self.max.min(PACKET_SAFE);
+                self.losses = Some(self.losses.unwrap_or(0).saturating_add(1));
+            }
+            let is_repeated = burst.visits == VISITS_MAX && self.losses >= Some(LOSSES_IN_A_ROW);
+            if is_repeated || burst.visits == VISITS_TO_REPAIR {
                 self.max = (half / count.max(1) as usize).clamp(PACKET_MIN, self.max);
-                self.has_lost = true;
             }
             return;
         }
         if burst.visits <= VISITS_MAX {
-            let next = if self.has_lost {
+            self.losses = self.losses.and(Some(0));
+            let next = if self.losses.is_some() {
                 half.min(self.max + self.max / GROWTH)
             } else {
                 half
@@ -110,6 +120,9 @@ mod tests {
             ("a lone datagram is lost by chance", 1000, 20, true, 40_000),
             ("lost", 160_000, 20, true, 8000),
             ("wary", 80_000, 2, true, 9000),
+            ("soon repaired", 60_000, 9, true, 9000),
+            ("twice", 60_000, 9, true, 9000),
+            ("no longer chance", 60_000, 9, true, 3000),
             ("lost again", 10_000, 20, true, PACKET_MIN),
         ] {
             length.on_burst(Seq(1), bytes);
