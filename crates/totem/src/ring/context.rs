@@ -108,6 +108,8 @@ pub(super) struct Context {
     /// When this node last sent a JOIN to all, and its last JOIN to anybody.
     pub(super) last_join: Instant,
     pub(super) join_sent: Bytes,
+    /// Whether a JOIN has said that this node is deaf, and none to all has taken that back.
+    pub(super) said_deaf: bool,
     /// When a frame of another node last arrived.
     pub(super) last_received: Instant,
     /// Bytes of the messages that were sent and received since the last visit of a token.
@@ -179,6 +181,7 @@ impl Context {
             spreading: None,
             last_join: now,
             join_sent: Bytes::new(),
+            said_deaf: false,
             last_received: now,
             carried: 0,
             sent: 0,
@@ -435,7 +438,7 @@ impl Context {
     ) {
         self.stats.memb_join_tx += 1;
         if to == Target::All {
-            self.last_join = self.now;
+            (self.last_join, self.said_deaf) = (self.now, false);
         }
         let mut join = Join {
             header: Header {
@@ -451,6 +454,7 @@ impl Context {
         self.join_sent = join.encode();
         if self.is_deaf() && !join.is_leave() {
             join.header.encapsulated |= DEAF;
+            self.said_deaf = true;
             self.send(to, join.encode());
         } else {
             self.send(to, self.join_sent.clone());

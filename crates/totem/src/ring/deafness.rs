@@ -46,6 +46,14 @@ impl Context {
             && self.lists.candidates().nth(1).is_some()
     }
 
+    /// Tells the others that this node hears again. In a large ring its next JOIN would come after their time for a silent node.
+    pub(super) fn retract_deafness(&mut self) {
+        if self.said_deaf && self.is_large() && !self.is_deaf() {
+            self.said_deaf = false;
+            self.send_join_spaced();
+        }
+    }
+
     /// Returns true if another node says in this JOIN that it is deaf.
     pub(super) fn is_from_deaf(&self, join: &Join) -> bool {
         join.header.encapsulated & DEAF != 0

@@ -37,7 +37,7 @@ pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, asked: Instant) -> b
         return news;
     }
     if join.failed_list.contains(&cx.me) {
-        news |= reply(cx, join);
+        news |= reply(cx, join, asked);
     } else if cx.is_member(from) {
         news |= adopt(cx, join, asked);
     }
@@ -50,14 +50,22 @@ pub(in crate::ring) fn learn(cx: &mut Context, join: &Join, asked: Instant) -> b
 /// Declares a node failed that has declared this one failed, once it is unlikely to take that back. Returns true if it did.
 ///
 /// A node that is left out replies to all at once. A corosync that saw a reply to one would adopt it, and never take that back.
-fn reply(cx: &mut Context, join: &Join) -> bool {
+fn reply(cx: &mut Context, join: &Join, asked: Instant) -> bool {
     let (me, from) = (cx.me, join.system_from);
     let is_outside = !cx.is_member(from) && !cx.has_majority();
     let others: Vec<_> = if cx.is_corosync() || join.is_leave() {
         Vec::new()
     } else if is_outside && join.failed_list.len() * 2 < join.proc_list.len() {
+        // A lone node without accusations gains nothing by another ring of one, and its reply would spoil the next attempt.
+        let is_fresh = cx.installed.members.len() == 1 && cx.lists.failed().is_empty();
+        if is_fresh && !cx.stances.is_corosync(from) && cx.now < asked + cx.timing.consensus / 2 {
+            return false;
+        }
         let is_with_it = |node: &NodeId| !cx.is_member(*node) && !join.failed_list.contains(node);
         join.proc_list.iter().copied().filter(is_with_it).collect()
+    } else if is_outvoted(cx, me) && join.ring_seq > cx.ring_id.seq {
+        // The members have moved on. A ring of one clears this node's lists of all that it has believed meanwhile.
+        cx.lists.candidates().filter(|node| *node != me).collect()
     } else if is_outvoted(cx, me) {
         cx.disputes.accusers(me).collect()
     } else if is_party(cx, from) && !is_due(cx, from, me) {

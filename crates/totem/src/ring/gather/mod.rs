@@ -73,6 +73,7 @@ impl Gather {
     }
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
+        cx.retract_deafness();
         // A fast ring takes a deaf node for a silent one.
         let is_deaf = cx.is_from_deaf(join) && cx.suspect_timeout().is_some();
         if is_deaf {
@@ -83,6 +84,7 @@ impl Gather {
             self.note_first_answer(cx, join.system_from);
             self.heard.insert(join.system_from);
             cx.arrivals.on_join(join.system_from, cx.now);
+            self.follow_reinstatement(cx, join);
             self.failed_by
                 .insert(join.system_from, join.failed_list.clone());
             if !join
@@ -106,6 +108,23 @@ impl Gather {
         }
         let news = learn(cx, join, self.began) | self.confirm_failed(cx, join);
         news.then(|| self.enter_again(cx, join))
+    }
+
+    /// Brings this node's reinstatement forward if the sender has just reinstated a node. Deadlines differ from node to node, and a quick
+    /// one would adopt the accusation again before a slow one took it back.
+    fn follow_reinstatement(&self, cx: &mut Context, join: &Join) {
+        let is_back = |node: &NodeId| {
+            cx.lists.is_failed(*node)
+                && !join.failed_list.contains(node)
+                && join.proc_list.contains(node)
+        };
+        let before = self.failed_by.get(&join.system_from);
+        if before.is_some_and(|failed| failed.iter().any(is_back))
+            && let Some(wait) = cx.reinstate_after()
+        {
+            let heard_all = self.began + wait.min(cx.join_interval() * 3);
+            cx.timers.set(Timer::Reinstate, heard_all.max(cx.now));
+        }
     }
 
     /// If this node has long heard nobody, it was the one that was away.
@@ -415,7 +434,13 @@ impl Gather {
     }
 
     pub(super) fn commit_if_agreed(&self, cx: &mut Context) -> Option<Phase> {
-        if !self.agreed(cx) || !cx.reserve(cx.ring_seq_high + 4) {
+        // A candidate that has changed its mind would drop the token, and this node would miss what the others decide meanwhile.
+        let is_agreed = if cx.is_corosync() || cx.failed_to_receive {
+            self.agreed(cx)
+        } else {
+            self.is_unanimous(cx)
+        };
+        if !is_agreed || !cx.reserve(cx.ring_seq_high + 4) {
             return None;
         }
         if cx.failed_to_receive {

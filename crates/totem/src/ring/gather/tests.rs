@@ -266,3 +266,49 @@ fn pings_that_were_wrong_about_one_node_fail_no_other_at_once() {
         );
     }
 }
+
+#[test]
+fn no_ring_is_proposed_to_a_node_that_has_changed_its_mind() {
+    let mut node = Node::new();
+    assert_eq!(node.hears(100, &[(2, ids([]))]), None);
+    assert_eq!(node.hears(50, &[(2, ids([3])), (3, ids([]))]), None);
+    assert_eq!(node.hears(50, &[(2, ids([]))]), Some(ids([1, 2, 3])));
+}
+
+#[test]
+fn a_node_reinstates_as_soon_as_a_peer_has() {
+    for (says, failed) in [(ids([3]), ids([3])), (ids([]), ids([]))] {
+        let mut node = Node::among(4);
+        node.hears(50, &[(2, ids([]))]);
+        node.ring.cx.failed_attempts = 3;
+        node.ring.cx.fail(NodeId(3));
+        node.ring.gather(GatherReason::Join);
+        node.hears(200, &[(2, ids([3])), (3, ids([]))]);
+        node.hears(150, &[(2, says), (3, ids([]))]);
+        assert_eq!(node.ring.cx.lists.failed(), failed);
+    }
+}
+
+#[test]
+fn a_lone_node_that_only_some_want_back_waits_before_it_replies() {
+    let mut node = Node::among(5);
+    node.hears(200, &[]);
+    let joins = [(2, ids([])), (3, ids([1]))];
+    let rings = node.ring.cx.stats.operational_entered;
+    node.hears(1000, &joins);
+    assert_eq!(node.ring.cx.stats.operational_entered, rings);
+    node.hears(2500, &joins);
+    assert_eq!(node.ring.cx.stats.operational_entered, rings + 1);
+}
+
+#[test]
+fn a_node_of_a_large_ring_says_at_once_that_it_hears_again() {
+    let mut node = Node::among(40);
+    node.hears(50, &[(2, ids([]))]);
+    while !node.ring.cx.said_deaf {
+        node.hears(50, &[]);
+    }
+    let heard = node.now;
+    node.hears(50, &[(2, ids([]))]);
+    assert!(node.ring.cx.last_join > heard);
+}
