@@ -12,6 +12,9 @@ use crate::ring::context::Context;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
 
+/// A lone node lets this many JOIN intervals pass before it replies. Not more, as another newcomer only gives it up once it does.
+const LONE_WAIT_JOINS: u32 = 8;
+
 /// Merges new information from a JOIN into our lists. Returns true if they changed. This node has been asking for the JOINs of the
 /// others since `asked`.
 ///
@@ -58,7 +61,10 @@ fn reply(cx: &mut Context, join: &Join, asked: Instant) -> bool {
     } else if is_outside && join.failed_list.len() * 2 < join.proc_list.len() {
         // A lone node without accusations gains nothing by another ring of one, and its reply would spoil the next attempt.
         let is_fresh = cx.installed.members.len() == 1 && cx.lists.failed().is_empty();
-        if is_fresh && !cx.stances.is_corosync(from) && cx.now < asked + cx.timing.consensus / 2 {
+        if is_fresh
+            && !cx.stances.is_corosync(from)
+            && cx.now < asked + cx.join_interval() * LONE_WAIT_JOINS
+        {
             return false;
         }
         let is_with_it = |node: &NodeId| !cx.is_member(*node) && !join.failed_list.contains(node);

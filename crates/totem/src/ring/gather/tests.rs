@@ -295,9 +295,9 @@ fn a_lone_node_that_only_some_want_back_waits_before_it_replies() {
     node.hears(200, &[]);
     let joins = [(2, ids([])), (3, ids([1]))];
     let rings = node.ring.cx.stats.operational_entered;
-    node.hears(1000, &joins);
+    node.hears(300, &joins);
     assert_eq!(node.ring.cx.stats.operational_entered, rings);
-    node.hears(2500, &joins);
+    node.hears(300, &joins);
     assert_eq!(node.ring.cx.stats.operational_entered, rings + 1);
 }
 
