@@ -10,6 +10,7 @@ use super::Phase;
 use super::commit::Commit;
 use super::context::Context;
 use super::event::{Event, GatherReason};
+use super::lists::ascending;
 use super::sequence::LEAP_MAX;
 use super::suspicion::Reason;
 use super::timers::Timer;
@@ -35,7 +36,7 @@ pub(super) struct Gather {
     slowest: Duration,
     /// Nodes that have sent any JOIN since then.
     heard: BTreeSet<NodeId>,
-    /// The nodes that each of them declared failed in its last JOIN.
+    /// The nodes that each of them declared failed in its last JOIN, ascending.
     failed_by: BTreeMap<NodeId, Vec<NodeId>>,
 }
 
@@ -85,8 +86,8 @@ impl Gather {
             self.heard.insert(join.system_from);
             cx.arrivals.on_join(join.system_from, cx.now);
             self.follow_reinstatement(cx, join);
-            self.failed_by
-                .insert(join.system_from, join.failed_list.clone());
+            let failed = ascending(&join.failed_list).into_owned();
+            self.failed_by.insert(join.system_from, failed);
             if !join
                 .failed_list
                 .iter()
@@ -161,7 +162,7 @@ impl Gather {
             && !join.is_leave()
             && !join.failed_list.is_empty()
             && join.failed_list.iter().all(is_silent)
-            && cx.installed.members == join.proc_list
+            && cx.installed.members == cx.lists.proc()
             && cx.lists.equal(&join.proc_list, &join.failed_list);
         let committed = agrees.then(|| next.on_join(cx, join));
         committed.flatten().unwrap_or(Phase::Gather(next))

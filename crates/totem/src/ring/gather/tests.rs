@@ -312,3 +312,14 @@ fn a_node_of_a_large_ring_says_at_once_that_it_hears_again() {
     node.hears(50, &[(2, ids([]))]);
     assert!(node.ring.cx.last_join > heard);
 }
+
+/// corosync 3.1 lists nodes in the order in which it has learned of them.
+#[test]
+fn the_order_of_a_joins_lists_does_not_matter() {
+    for failed in [ids([2, 4]), ids([4, 2]), ids([4, 2, 4])] {
+        let mut node = Node::among(5);
+        node.all.reverse();
+        let joins = [(3, failed), (5, ids([2, 4]))];
+        assert_eq!(node.hears(20_000, &joins), Some(ids([1, 3, 5])));
+    }
+}
