@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ringwright_node::Instant;
 use ringwright_node::manager::{Change, Event, wait_of};
+use ringwright_sims::script::Link;
 use ringwright_sims::{Cluster, Implementation, Settings, Setup, Step};
 
 use super::{ADDRESS, configuration, n, settled, start, started};
@@ -332,4 +333,35 @@ fn a_default_source_address_has_no_lease() {
         c.holders("ClusterIP").len() == 2
     });
     assert_eq!(c.verdict().unwrap_err().property, "one_holder");
+}
+
+/// A restarted process finds its address, and is away until the lease has expired. It once started the address again as soon as
+/// it had quorum, before it had heard where that was.
+#[test]
+fn an_address_found_before_a_pause_stays_with_its_next_holder() {
+    for (delay, job, has_started) in [(20, 1, true), (1, 1, true), (20, 1, false), (1, 200, false)]
+    {
+        let mut c = settled(3);
+        c.change(2, configuration(&[("ringwright-lease", "20s")], ADDRESS))
+            .unwrap();
+        c.until("placed", |c| c.holders("ClusterIP") == [1]);
+        start(c.pass(Duration::from_secs(1)).crash(1), 1);
+        c.until("found", |c| c.manager(1).leases().next().is_some());
+        c.freeze(1).isolate(&[1]);
+        let [slow, job, delay] = [5000, job, delay].map(Duration::from_millis);
+        c.environment().job_time = slow..=slow;
+        let has = |c: &Step, action: &str| c.executor(2).actions.iter().any(|it| it == action);
+        c.until("starting", |c| has(c, "inherit ClusterIP"));
+        c.environment().job_time = job..=job;
+        c.pass(slow * 2 * u32::from(has_started));
+        let link = Link {
+            delay,
+            ..Link::default()
+        };
+        c.heal().link(&[1, 2, 3], &[1, 2, 3], link).resume(1);
+        c.pass(Duration::from_secs(30));
+        assert_eq!(c.verdict(), Ok(()), "{delay:?} {has_started}");
+        assert_eq!(c.holders("ClusterIP"), [2], "{delay:?} {has_started}");
+        assert!(!has(c.world(), "stop ClusterIP"), "{delay:?} {has_started}");
+    }
 }

@@ -9,11 +9,12 @@ use alloc::vec::Vec;
 
 use ringwright_cib::Resource;
 
+use crate::resource::Operation;
 use crate::sync::message::Hello;
 use crate::{Manager, NodeId};
 
 impl Manager {
-    /// Lets each member give up what another has started on a later quorate ring. All members do this as they settle.
+    /// Lets each member give up what another has started, or is starting, on a later quorate ring. All members do this as they settle.
     pub(crate) fn drop_superseded(&mut self, hellos: &BTreeMap<NodeId, Hello>) {
         for (node, hello) in hellos {
             for resource in self.superseded(hello, hellos) {
@@ -32,9 +33,14 @@ impl Manager {
     fn superseded(&self, hello: &Hello, hellos: &BTreeMap<NodeId, Hello>) -> Vec<String> {
         let base = &self.shared.base;
         let runs_elsewhere = |id: &&str| {
-            let runs = |other: &Hello| other.own.resources.get(*id)?.held().map(|_| ());
+            let is_start = |(of, what): &(String, _)| of == id && *what == Operation::Start;
+            let runs = |other: &Hello| {
+                let history = other.own.resources.get(*id);
+                history.is_some_and(|history| history.held().is_some())
+                    || other.in_flight.values().flatten().any(is_start)
+            };
             let mut others = hellos.values();
-            others.any(|it| it.last_quorate_ring > hello.last_quorate_ring && runs(it).is_some())
+            others.any(|it| it.last_quorate_ring > hello.last_quorate_ring && runs(it))
         };
         let is_single = |id: &&str| {
             let is_plain =

@@ -236,6 +236,8 @@ impl Local {
         );
         let mut ended = Vec::new();
         if ends {
+            // A start in place may wait for ever, and this job behind it.
+            self.drop_unplanned(&job.action.resource);
             ended = self.cancel_recurring(&job.action.resource, |_| true);
         } else if !job.action.interval.is_zero() {
             // A new recurring operation replaces the old one.

@@ -274,6 +274,12 @@ impl Manager {
         }
     }
 
+    /// Returns true if this node knows what the other members have done with a resource. A ring has quorum before they have told it.
+    pub(crate) fn may_start_in_place(&self, resource: &str) -> bool {
+        let begun = self.view.iter().flat_map(|view| view.in_flight.values());
+        self.is_settled() && begun.flatten().all(|(id, _)| id != resource)
+    }
+
     /// Drops the jobs that haven't started, and returns their transition steps. No plan would repeat a start in place, as all members
     /// believe that the resource runs here. So it counts as found again, and the next renewal starts it.
     pub(crate) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {

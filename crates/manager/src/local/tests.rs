@@ -189,3 +189,14 @@ fn due_monitors_are_spread() {
     local.done(at(11), AttemptId(8), ok());
     assert_eq!(local.begin(at(11), open).len(), 1);
 }
+
+#[test]
+fn a_stop_does_not_wait_for_a_start_in_place() {
+    let mut local = Local::default();
+    local.push(Job {
+        step: None,
+        ..job(Operation::Start, 0)
+    });
+    local.push(job(Operation::Stop, 0));
+    assert_eq!(names(local.begin(at(0), open)), ["+stop"]);
+}

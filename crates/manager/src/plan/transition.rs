@@ -602,7 +602,8 @@ impl Manager {
         // The plan treats a member that is to be fenced as stopped, but it holds its resources until it is off.
         let is_alone = !job.action.meta.contains_key("clone-max");
         let starts = job.action.operation == Operation::Start;
-        if starts && is_alone && self.shared.is_held_elsewhere(self.me, resource) {
+        let is_taken = starts && is_alone && self.shared.is_held_elsewhere(self.me, resource);
+        if is_taken || job.step.is_none() && !self.may_start_in_place(resource) {
             return Gate::Shut;
         }
         let holders = self.shared.possible_holders.holders(resource);
