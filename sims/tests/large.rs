@@ -53,6 +53,22 @@ pub(crate) fn assert_together(c: &Cluster, nodes: u32, lost: &[u32], seed: u64) 
     }
 }
 
+/// The other members go on advertising routes to them for many seconds.
+#[test]
+fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
+    for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
+        for gap in [100, 150, 200, 250] {
+            let mut c = idle(settings(&conf(nodes, ""), &[], gap));
+            for &node in lost {
+                c.isolate(&[node]).pass(Duration::from_millis(gap));
+            }
+            let took = c.until_ring_of(&without(nodes, lost));
+            assert!(took < Duration::from_secs(5), "{lost:?}, {gap}: {took:?}");
+            assert_together(&c, nodes, lost, gap);
+        }
+    }
+}
+
 /// The later hosts have answered pings and JOINs, and may have agreed. Node 1 is the representative.
 #[test]
 fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {

@@ -28,18 +28,22 @@ impl Knet {
             .crowd()
             .map(|crowd| crowd.routes_delay(self.hosts.len()));
         let broken = BROKEN_SILENCE + crowd.unwrap_or_default();
+        let relay = self.hosts[index].detour.and_then(|(id, _)| self.find(id));
+        let relay_answers = relay.is_some_and(|relay| !self.hosts[relay].is_silent(now));
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
         let is_repeated = before.is_some_and(|before| now - before <= REPEAT_MAX);
         // The answer waits behind a long message, of which the ring sees nothing until it is whole.
         let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
-        // The relay may be paused, so don't wait for its answer.
-        let is_relayed =
+        let has_route =
             host.detour.is_some() && host.all_up_links(|link| link.is_silent_for(now, broken));
-        if is_sending || is_relayed {
+        // A route outlives its host by many seconds, so it only stands in for an answer that can't come in time: the ring is in a
+        // hurry and the relay may be paused, the relay is silent, or the node runs libknet.
+        let can_answer = !is_repeated && relay_answers && host.numbers.is_checked();
+        if is_sending || has_route && !can_answer {
             self.outbox.outputs.push_back(Output::Relayed(node));
         }
-        if is_repeated {
+        if is_repeated || has_route && can_answer {
             self.ask_through_relay(now, index);
         }
         Ok(())
