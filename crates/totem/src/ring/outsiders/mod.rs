@@ -108,6 +108,7 @@ impl Outsiders {
         let refused = core::mem::take(&mut self.refused);
         self.nodes.retain(|node, _| !members.contains(node));
         self.failed_again.retain(|node| !members.contains(node));
+        let stubborn = self.failed_again.clone();
         self.failed_again
             .extend(failed.iter().filter(|node| self.nodes.contains_key(node)));
         let Some(suspect_timeout) = timing.suspect_timeout().filter(|_| members.len() > 1) else {
@@ -115,11 +116,11 @@ impl Outsiders {
             self.forget();
             return Vec::new();
         };
-        // A lone node repeats its JOIN, or its merge detection.
+        // A lone node repeats its JOIN, or its merge detection, except while it waits for a commit token.
         let pause_max = (join * 4).max(timing.merge * 2);
         let calls = |node: &NodeId| {
             let last = called.get(node).filter(|_| refused.contains(node));
-            last.is_some_and(|&last| last + pause_max >= now)
+            last.is_some_and(|&last| last + pause_max >= now || stubborn.contains(node))
         };
         self.left_out.retain(|node| !members.contains(node));
         // After a short interruption, the first call may cross with the new ring. The next one succeeds.

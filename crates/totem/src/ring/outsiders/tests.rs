@@ -21,6 +21,20 @@ fn a_slow_ring_is_left_in_peace_for_longer() {
     }
 }
 
+/// A distant representative calls, and is then silent while it waits for its commit token.
+#[test]
+fn a_caller_that_keeps_falling_silent_has_to_wait_too() {
+    let (timing, caller, mut now) = (Timing::new(3), NodeId(1), Instant::ZERO);
+    let (mut outsiders, times) = (Outsiders::default(), (&timing, Duration::ZERO, timing.join));
+    for is_ignored in [false, false, false, true] {
+        outsiders.on_join(caller, now);
+        now = now + Duration::from_secs(1);
+        outsiders.on_failed(caller);
+        outsiders.on_ring(now, &[NodeId(2), NodeId(3)], &[caller], 3, times);
+        assert_eq!(outsiders.is_ignored(caller, now), is_ignored);
+    }
+}
+
 /// Returns whom node 1 shuns if the first `stranded` of `listed` nodes report, and these don't hear those.
 fn shunned(stranded: u32, listed: usize, misses: impl Fn(u32, u32) -> bool) -> Vec<u32> {
     let (mut clique, timing) = (Clique::default(), Timing::new(3));
