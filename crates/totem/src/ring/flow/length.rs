@@ -5,8 +5,8 @@
 
 use crate::ring::seq::Seq;
 
-/// No packet is cut shorter than a datagram.
-pub(super) const PACKET_MIN: usize = 1400;
+/// No packet is cut shorter. With all headers and the longest hash, this fits into one datagram on Ethernet.
+pub(super) const PACKET_MIN: usize = 1250;
 
 /// Any queue is expected to hold a jumbo frame.
 const PACKET_SAFE: usize = 9000;
