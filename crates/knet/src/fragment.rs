@@ -2,15 +2,19 @@
 //!
 //! Some fragments may be much later than others, as behind a scanner that holds up long packets, or on the slower of two links. The ring
 //! resends the message meanwhile, and each copy takes a place here. If the oldest always gave way, none would ever be completed. So
-//! every fourth message is kept four times as long, every sixteenth sixteen times, and so on: whatever the delay, some outlast it.
+//! one message in four is kept four times as long, one in sixteen sixteen times, and so on: whatever the delay, some outlast it.
 
 use alloc::vec::Vec;
 
 use crate::MESSAGE_LEN_MAX;
 use crate::packet::Data;
 
-/// Maximum number of partly received messages for each node.
-const UNFINISHED_MAX: usize = 32;
+/// Maximum number of partly received messages for each node, and of their bytes.
+const UNFINISHED_MAX: usize = 256;
+const BYTES_MAX: usize = 32 * MESSAGE_LEN_MAX;
+
+/// 2⁶⁴ divided by the golden ratio. Its multiples have no period, which would favour the same place in each burst of copies.
+const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// If places are short, most messages give way when this many others have begun.
 const PATIENCE: u64 = 8;
@@ -70,9 +74,16 @@ impl Reassembly {
         let found = self
             .unfinished
             .iter()
-            .position(|message| message.seq == data.seq);
+            .rposition(|message| message.seq == data.seq);
         let index = found.unwrap_or_else(|| self.begin(data));
-        match self.unfinished[index].add(data) {
+        let before = self.unfinished[index].bytes();
+        let is_complete = self.unfinished[index].add(data);
+        if is_complete != Some(true) && self.unfinished[index].bytes() > before {
+            while self.bytes() > BYTES_MAX {
+                self.drop_overdue();
+            }
+        }
+        match is_complete {
             None => Progress::Contradiction,
             Some(false) => Progress::Missing,
             Some(true) => {
@@ -83,15 +94,23 @@ impl Reassembly {
         }
     }
 
+    fn bytes(&self) -> usize {
+        self.unfinished.iter().map(Unfinished::bytes).sum()
+    }
+
+    fn drop_overdue(&mut self) {
+        let waiting = self.unfinished.iter().enumerate();
+        let overdue = waiting.min_by_key(|(_, message)| message.until);
+        let (overdue, _) = overdue.expect("the list is full");
+        self.unfinished.swap_remove(overdue);
+    }
+
     fn begin(&mut self, data: &Data<'_>) -> usize {
         if self.unfinished.len() == UNFINISHED_MAX {
-            let waiting = self.unfinished.iter().enumerate();
-            let overdue = waiting.min_by_key(|(_, message)| message.until);
-            let (overdue, _) = overdue.expect("the list is full");
-            self.unfinished.swap_remove(overdue);
+            self.drop_overdue();
         }
         self.begun += 1;
-        let level = (self.begun.trailing_zeros() / 2).min(LEVELS_MAX);
+        let level = (self.begun.wrapping_mul(GOLDEN).leading_zeros() / 2).min(LEVELS_MAX);
         self.unfinished.push(Unfinished {
             seq: data.seq,
             until: self.begun + PATIENCE * 4_u64.pow(level),
@@ -107,6 +126,10 @@ impl Reassembly {
 }
 
 impl Unfinished {
+    fn bytes(&self) -> usize {
+        self.message.capacity() + self.last.capacity()
+    }
+
     /// Returns whether the message is complete, or `None` if the fragment contradicts earlier ones.
     fn add(&mut self, data: &Data<'_>) -> Option<bool> {
         let (index, len) = (usize::from(data.fragment - 1), data.payload.len());
@@ -209,12 +232,29 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_unfinished_message_is_dropped() {
-        let mut reassembly = Reassembly::default();
-        for seq in 1..=33 {
-            reassembly.add(&fragment(seq, 2, 1, b"a"));
+    fn old_messages_give_way_for_places_and_bytes() {
+        for (fragments, kept) in [(2, 256), (46, 32)] {
+            let mut reassembly = Reassembly::default();
+            for seq in 1..=300 {
+                reassembly.add(&fragment(seq, fragments, 1, &[0; 1400]));
+            }
+            assert_eq!(reassembly.unfinished.len(), kept);
+            assert!(!reassembly.has(1) && reassembly.has(300));
         }
-        assert!(!reassembly.has(1) && reassembly.has(2) && reassembly.has(33));
+    }
+
+    #[test]
+    fn each_place_in_a_burst_of_copies_gets_its_turn() {
+        for burst in [2, 8, 16, 17] {
+            let mut reassembly = Reassembly::default();
+            let mut places = alloc::collections::BTreeSet::new();
+            for seq in 1..4000 {
+                reassembly.add(&fragment(seq, 2, 2, b"b"));
+                let late = seq.saturating_sub(300);
+                places.extend(reassembly.has(late).then_some(late % burst));
+            }
+            assert_eq!(places.len(), usize::from(burst));
+        }
     }
 
     #[test]
@@ -231,7 +271,7 @@ mod tests {
                     completed += 1;
                 }
             }
-            let least = if delay < 32 { 3 * delay } else { 8 };
+            let least = if delay < 256 { 3 * delay } else { 8 };
             assert!(completed >= least, "{completed} at {delay}");
         }
     }
