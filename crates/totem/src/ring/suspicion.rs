@@ -53,18 +53,21 @@ impl Suspicions {
         } else {
             timing.join * 2
         };
-        let mut spare = |node| {
-            let until = self.heard.entry(node).or_default();
-            *until = (*until).max(now + quiet);
-        };
-        spare(node);
+        let until = self.heard.entry(node).or_default();
+        *until = (*until).max(now + quiet);
         if reason == Some(Reason::Unreachable) {
             // The pings were wrong about this node, so the delay may be on our side, and the other answers on their way.
-            for (other, suspect) in &mut self.suspects {
-                if suspect.1 == Reason::Unreachable {
-                    *suspect = (now, Reason::Silent);
-                    spare(*other);
-                }
+            self.doubt_pings(now, quiet);
+        }
+    }
+
+    /// Takes unreachable nodes for merely silent from now on, and ignores what pings say about them for `quiet`.
+    pub(super) fn doubt_pings(&mut self, now: Instant, quiet: Duration) {
+        for (node, suspect) in &mut self.suspects {
+            if suspect.1 == Reason::Unreachable {
+                *suspect = (now, Reason::Silent);
+                let until = self.heard.entry(*node).or_default();
+                *until = (*until).max(now + quiet);
             }
         }
     }

@@ -74,6 +74,10 @@ impl Gather {
     }
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
+        if cx.said_deaf && join.system_from != cx.me {
+            // This node has also missed the answers to its pings.
+            cx.suspicions.doubt_pings(cx.now, cx.usual_answer());
+        }
         cx.retract_deafness();
         // A fast ring takes a deaf node for a silent one.
         let is_deaf = cx.is_from_deaf(join) && cx.suspect_timeout().is_some();
