@@ -64,6 +64,7 @@ impl Node {
         node.take_outputs(now);
         if let Some(manager) = &node.manager {
             let (pid, group) = manager.process();
+            node.engine.prioritise(pid, group.clone());
             let join = totem::Input::JoinGroup { pid, group };
             node.engine
                 .handle_input(now, join)
@@ -272,6 +273,7 @@ impl Node {
         if let Some(manager) = &mut self.manager {
             manager.note_last_heard(|node| ring.last_heard(node));
             manager.on_visits(now, ring);
+            self.engine.limit_queueing(manager.queueing_max());
         }
     }
 

@@ -1,5 +1,6 @@
 //! Resources on simulated clusters: where they run, and above all that no two nodes hold the same one.
 
+mod backlog;
 mod changes;
 mod fence_requests;
 mod fencing;

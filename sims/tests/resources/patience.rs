@@ -16,14 +16,14 @@ const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-fn managed(nodes: u32, totem: &str, corosync: &[u32]) -> Settings {
+pub(super) fn managed(nodes: u32, totem: &str, corosync: &[u32]) -> Settings {
     let mut settings = settings(&conf(nodes, totem), corosync, 7).with_resources();
     settings.managers.retain(|node| !corosync.contains(&node.0));
     settings
 }
 
 /// Runs these resources; the address is on node 1.
-fn run(c: &mut Cluster, resources: &str) {
+pub(super) fn run(c: &mut Cluster, resources: &str) {
     c.until_one_ring();
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     c.change(1, configuration(&[], resources)).unwrap();
@@ -40,7 +40,7 @@ fn running(settings: Settings) -> Cluster {
 }
 
 #[track_caller]
-fn assert_held(c: &Cluster) {
+pub(super) fn assert_held(c: &Cluster) {
     let mut events = c.world().resource_events(1);
     let has_lapsed = events.any(|it| matches!(it, Event::Lapsed { .. }));
     assert!(

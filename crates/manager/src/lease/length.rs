@@ -25,6 +25,10 @@ pub(crate) struct LeaseLength {
     pub(crate) terms: LeaseTerms,
     /// The time at which the ring delivered them here; `None` while they are on their way.
     delivered: Option<Instant>,
+    /// The shortest lease that a member may hold; `None` if nothing is leased.
+    shortest: Option<Duration>,
+    /// A longer one that all members have promised, and since when. They may not be giving it yet.
+    rising: Option<(Instant, Duration)>,
 }
 
 /// Durations travel as milliseconds.
@@ -44,6 +48,8 @@ impl LeaseLength {
                 promise: None,
             },
             delivered: None,
+            shortest: None,
+            rising: None,
         }
     }
 
@@ -98,6 +104,36 @@ impl Manager {
         if terms != said {
             (self.lease_length.terms, self.lease_length.delivered) = (terms, None);
             self.send(&Message::Lease(terms));
+        }
+    }
+
+    /// Returns how long a datagram may wait behind the ring's messages, so that vouchers still come in time; `None` without leases.
+    /// A holder asks when half of its lease is left, and both its request and the answer may wait.
+    #[must_use]
+    pub fn queueing_max(&self) -> Option<Duration> {
+        self.lease_length.shortest.map(|lease| lease / 4)
+    }
+
+    /// Follows the members' promises: shorter ones at once, and longer ones when they are in force.
+    pub(crate) fn note_shortest_lease(&mut self, visits: Visits) {
+        if !self.is_settled() {
+            return;
+        }
+        let promised = self.leases.shortest_promise(self.members());
+        let promised = promised.filter(|_| self.lease_option().is_default);
+        let has_leased = !self.shared.base.dependents().leased.is_empty();
+        let stated = promised.or(self.hold_lease()).filter(|_| has_leased);
+        let LeaseLength {
+            shortest, rising, ..
+        } = &mut self.lease_length;
+        match (*shortest, stated) {
+            (Some(old), Some(new)) if new > old => {
+                let (since, length) = *rising.get_or_insert((self.now, new));
+                if visits.spread > Some(since) {
+                    (*shortest, *rising) = (Some(length.min(new)), None);
+                }
+            }
+            _ => (*shortest, *rising) = (stated, None),
         }
     }
 

@@ -223,6 +223,12 @@ impl Leases {
         };
     }
 
+    /// Returns the shortest default lease that any of these nodes has promised.
+    pub(crate) fn shortest_promise(&self, nodes: &[NodeId]) -> Option<Duration> {
+        let promises = nodes.iter().filter_map(|node| self.promised.get(node));
+        promises.min().copied()
+    }
+
     /// All members know that the option was changed from `before`: leases of that length may still be running.
     pub(crate) fn on_option(&mut self, now: Instant, before: Duration) {
         let longer = self

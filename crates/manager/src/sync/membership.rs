@@ -169,6 +169,7 @@ impl Manager {
             self.lease_length.conditions = ring.conditions();
             if self.leases.evidence_of(self.ring.id).is_some() {
                 self.adapt_lease_length(visits);
+                self.note_shortest_lease(visits);
                 self.loosen_promise(visits);
             }
         }

@@ -29,7 +29,7 @@ use crate::{Instant, NodeId};
 pub use config::{Config, ConfigError, NET_MTU_DEFAULT, NET_MTU_RANGE};
 use io::ATOMIC_MAX;
 pub use io::{DeviceCall, Event, Input, Output, PAYLOAD_MAX, QuorumCall, Rejected, Stable};
-use queues::SendQueues;
+use queues::{Place, SendQueues};
 
 /// The protocol state of one node. See the crate documentation.
 #[derive(Debug)]
@@ -53,6 +53,8 @@ pub struct Engine {
     needs: BTreeSet<Cause>,
     announced: Option<Stance>,
     groups: Groups,
+    /// The process whose messages overtake those of others.
+    urgent: Option<(u32, GroupName)>,
     stable: Stable,
     /// Deadline for sending the last messages of a graceful exit.
     leaving: Option<Instant>,
@@ -127,6 +129,7 @@ impl Engine {
             needs: BTreeSet::new(),
             announced: None,
             groups: Groups::new(me),
+            urgent: None,
             stable,
             leaving: None,
             left: false,
@@ -424,15 +427,21 @@ impl Engine {
 
     /// Queues a message from a local process, to be sent once services are synchronised.
     fn send_for_client(&mut self, message: cpg::Message) {
+        let place = self.place_of(&message);
         let (head, tail) = message.encode_in(&mut self.arena);
-        self.queue(head, tail);
+        self.queue(head, tail, place);
     }
 
-    fn queue(&mut self, head: Bytes, tail: Bytes) {
+    fn queue(&mut self, head: Bytes, tail: Bytes, place: Place) {
         self.queues
             .normal
             .push_parts(head, tail)
             .expect("the caller has checked for room");
+        match place {
+            Place::Last => {}
+            Place::Sealed => self.queues.normal.seal(),
+            Place::Urgent => self.queues.normal.expedite_last(),
+        }
         if !self.queues.synchronising {
             self.ring.wake(self.now, &mut self.queues);
         }

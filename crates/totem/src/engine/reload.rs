@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::Engine;
 use super::config::{Config, ConfigError};
 use super::io::{Event, Rejected};
+use super::queues::Place;
 use crate::NodeId;
 use crate::wire::service::{Message, Source, cfg, cmap};
 
@@ -16,7 +17,7 @@ impl Engine {
         self.room_for(0)?;
         let (node, conn) = (self.me, 0);
         let reload = Message::Cfg(cfg::Message::Reload(Source { node, conn }));
-        self.queue(reload.encode(), Bytes::new());
+        self.queue(reload.encode(), Bytes::new(), Place::Sealed);
         Ok(())
     }
 
@@ -24,7 +25,7 @@ impl Engine {
     pub(super) fn kill(&mut self, node: NodeId, reason: cfg::KillReason) -> Result<(), Rejected> {
         self.room_for(0)?;
         let kill = Message::Cfg(cfg::Message::KillNode { node, reason });
-        self.queue(kill.encode(), Bytes::new());
+        self.queue(kill.encode(), Bytes::new(), Place::Sealed);
         Ok(())
     }
 
@@ -35,6 +36,7 @@ impl Engine {
         self.queue(
             Message::Cfg(cfg::Message::CryptoReconfig { phase }).encode(),
             Bytes::new(),
+            Place::Sealed,
         );
         Ok(())
     }

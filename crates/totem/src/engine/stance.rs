@@ -13,6 +13,10 @@ impl Engine {
         }
         self.ring.set_need(self.now, self.needs.first().copied());
         self.announce_stance();
+        if applies {
+            // All members have to be patient before an urgent message starts a service.
+            self.queues.normal.seal();
+        }
     }
 
     /// Sends this node's stance, unless the members of this ring have it.

@@ -302,6 +302,10 @@ impl Ring {
         }
     }
 
+    pub(crate) fn limit_queueing(&mut self, max: Option<core::time::Duration>) {
+        self.cx.pace.queueing_max = max;
+    }
+
     /// Returns true if this node has declared a node failed since it installed its ring.
     #[must_use]
     pub fn has_given_up(&self, node: NodeId) -> bool {

@@ -53,6 +53,8 @@ pub(super) struct Pace {
     lateness: Peak,
     /// The same without single pauses.
     usual_lateness: Peak,
+    /// The longest delay behind messages that the members' leases have followed so far.
+    pub(super) queueing_max: Option<Duration>,
 }
 
 impl Pace {

@@ -145,6 +145,7 @@ impl Circulation {
             // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer. The distance counts
             // twice, as two rotations are judged together. Otherwise a low estimate of it would keep the budget from growing.
             let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance() * 2);
+            let target = cx.pace.queueing_max.map_or(target, |max| target.min(max));
             self.budget.renew(
                 Rotation {
                     carried,

@@ -72,7 +72,9 @@ impl Budget {
         } = rotation;
         let previous = core::mem::replace(&mut self.previous, rotation);
         let load = previous.carried;
-        let queued = (previous.length + length).saturating_sub(self.distance() * 2);
+        // A distance that has just shrunk would hide as long a queue.
+        let distance = self.distance().min(length);
+        let queued = (previous.length + length).saturating_sub(distance * 2);
         if load >= BUSY_MIN {
             let fits = load as u128 * target.as_micros() / queued.as_micros().max(1);
             let most = load.saturating_mul(GROWTH_MAX);

@@ -57,6 +57,8 @@ impl Queued {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct SendQueue {
     messages: VecDeque<Queued>,
+    /// Number of messages at the front that an urgent one must not overtake.
+    sealed: usize,
     /// Total size of all messages, including the part of the first that was already sent.
     bytes: usize,
     /// Number of bytes of the first message already sent.
@@ -84,6 +86,7 @@ impl SendQueue {
         );
         Self {
             messages: VecDeque::new(),
+            sealed: 0,
             bytes: 0,
             sent: 0,
             fragment: 0,
@@ -113,6 +116,19 @@ impl SendQueue {
         self.bytes += message.len();
         self.messages.push_back(message);
         Ok(())
+    }
+
+    /// Lets the last message overtake all others that haven't been begun, expedited or sealed.
+    pub(crate) fn expedite_last(&mut self) {
+        let place = self.sealed.max(usize::from(self.sent > 0));
+        let last = self.messages.pop_back().expect("a message was just queued");
+        self.messages.insert(place, last);
+        self.sealed = place + 1;
+    }
+
+    /// Keeps later messages from overtaking those that are queued now.
+    pub(crate) fn seal(&mut self) {
+        self.sealed = self.messages.len();
     }
 
     /// Returns the total size of all messages that are not completely sent.
@@ -146,7 +162,7 @@ impl SendQueue {
     pub fn clear(&mut self) {
         self.restart();
         self.messages.clear();
-        self.bytes = 0;
+        (self.bytes, self.sealed) = (0, 0);
     }
 
     /// Moves all queued messages to the end of `other`.
@@ -154,6 +170,7 @@ impl SendQueue {
         self.restart();
         other.bytes += core::mem::take(&mut self.bytes);
         other.messages.append(&mut self.messages);
+        self.sealed = 0;
     }
 
     /// Returns the maximum size of the next packet, or `None` if nothing is queued.
@@ -192,6 +209,7 @@ impl SendQueue {
                 self.bytes -= end;
                 self.sent = 0;
                 self.messages.pop_front();
+                self.sealed = self.sealed.saturating_sub(1);
             }
         }
     }
@@ -233,83 +251,4 @@ fn next_fragment(id: u8) -> u8 {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::super::Reassembly;
-    use super::*;
-    use crate::NodeId;
-
-    const MTU: usize = 1410;
-
-    fn message(len: usize, fill: u8) -> Bytes {
-        vec![fill; len].into()
-    }
-
-    fn packets(queue: &mut SendQueue) -> Vec<Bytes> {
-        core::iter::from_fn(|| next_packet(queue)).collect()
-    }
-
-    fn next_packet(queue: &mut SendQueue) -> Option<Bytes> {
-        let mut w = Writer::with_capacity(queue.room_for_next()?);
-        queue.write_next(&mut w, usize::MAX);
-        Some(w.finish())
-    }
-
-    #[test]
-    fn small_messages_are_packed_and_large_ones_split() {
-        let mut queue = SendQueue::new(MTU);
-        for len in [100, 200, 5000, 10] {
-            queue.push(message(len, 7)).unwrap();
-        }
-        let sent = packets(&mut queue);
-        assert!(sent.iter().all(|p| p.len() <= MTU));
-        let mut reassembly = Reassembly::default();
-        let lens: Vec<_> = sent
-            .iter()
-            .flat_map(|p| reassembly.push(NodeId(1), p).unwrap())
-            .map(|m| m.len())
-            .collect();
-        assert_eq!(lens, [100, 200, 5000, 10]);
-        assert!(queue.is_empty());
-    }
-
-    #[test]
-    fn message_in_two_parts_makes_the_same_packets() {
-        let whole: Bytes = (0..=250).cycle().take(5000).collect();
-        for split in [0, 1, 1297, 1298, 1299, 4999, 5000] {
-            let mut queues = [SendQueue::new(MTU), SendQueue::new(MTU)];
-            for queue in &mut queues {
-                queue.push(message(100, 7)).unwrap();
-            }
-            let [one, two] = &mut queues;
-            one.push(whole.clone()).unwrap();
-            two.push_parts(whole.slice(..split), whole.slice(split..))
-                .unwrap();
-            assert_eq!(packets(one), packets(two), "split at {split}");
-        }
-    }
-
-    #[test]
-    fn partially_sent_message_restarts_after_a_configuration_change() {
-        let mut queue = SendQueue::new(MTU);
-        queue.push(message(4000, 1)).unwrap();
-        queue.push(message(50, 2)).unwrap();
-        let mut witness = Reassembly::default();
-        let mut newcomer = Reassembly::default();
-        let first = next_packet(&mut queue).unwrap();
-        assert!(witness.push(NodeId(1), &first).unwrap().is_empty());
-        queue.restart();
-        for packet in packets(&mut queue) {
-            let at_witness = witness.push(NodeId(1), &packet).unwrap();
-            assert_eq!(at_witness, newcomer.push(NodeId(1), &packet).unwrap());
-        }
-        assert!(queue.is_empty());
-    }
-
-    #[test]
-    fn full_queue_rejects_messages() {
-        let mut queue = SendQueue::new(MTU);
-        queue.push(message(QUEUE_BYTES_MAX, 0)).unwrap();
-        assert_eq!(queue.push(message(1, 0)), Err(QueueFull));
-        assert_eq!(queue.backlog(), 2992);
-    }
-}
+mod tests;
