@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use ringwright_node::{Event, NodeId, ring};
-use ringwright_sims::Cluster;
 use ringwright_sims::script::{End, Link, Store};
+use ringwright_sims::{Cluster, Rng};
 use ringwright_totem::wire::Kind;
 
 use crate::large::{assert_together, idle, without};
@@ -373,5 +373,27 @@ fn a_far_member_that_loses_a_few_datagrams_does_not_throttle_the_ring() {
         let delivered = c.pass(Duration::from_secs(4)).delivered(1);
         sent.retain(|message| !delivered.contains(message));
         assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
+    }
+}
+
+/// Its calls reach the members at different moments. They once took turns at accepting them, and delivered nothing.
+#[test]
+#[ignore = "takes a minute"]
+fn long_a_representative_that_becomes_distant_leaves_a_slow_ring_in_peace() {
+    for seed in 0..500 {
+        let mut rng = Rng::new(seed);
+        let (nodes, totem) = (*rng.pick(&[3, 4, 5]), *rng.pick(&["", FAST]));
+        let mut c = idle(settings(&conf(nodes, totem), &[], seed));
+        let [near, far] = [40, rng.range(300, 900)].map(|millis| Link {
+            delay: Duration::from_millis(millis),
+            jitter: Duration::from_millis(8),
+            ..Link::default()
+        });
+        let all = without(nodes, &[]);
+        c.link(&all, &all, near).pass(Duration::from_secs(10));
+        c.link(&all, &[1], far.clone()).link(&[1], &all, far);
+        let before = c.rings(2).len();
+        let rings = c.pass(Duration::from_secs(50)).rings(2).len() - before;
+        assert!(rings <= 18, "seed {seed}: {rings} rings");
     }
 }

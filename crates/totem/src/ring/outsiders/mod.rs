@@ -140,8 +140,10 @@ impl Outsiders {
             let until = now + self.next_pause(node, now, shortest, longest);
             self.nodes.insert(node, until);
         }
-        self.nodes
-            .extend(others.into_iter().map(|node| (node, now)));
+        for node in others {
+            // A pause outlasts an attempt that another member has accepted. Otherwise two members would take turns for ever.
+            self.nodes.entry(node).or_insert(now);
+        }
         rejected
     }
 

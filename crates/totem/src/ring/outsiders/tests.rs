@@ -33,6 +33,9 @@ fn a_caller_that_keeps_falling_silent_has_to_wait_too() {
         outsiders.on_ring(now, &[NodeId(2), NodeId(3)], &[caller], 3, times);
         assert_eq!(outsiders.is_ignored(caller, now), is_ignored);
     }
+    // Another member has accepted a call that this node never heard.
+    outsiders.on_ring(now, &[NodeId(2), NodeId(3)], &[caller], 3, times);
+    assert!(outsiders.is_ignored(caller, now));
 }
 
 /// Returns whom node 1 shuns if the first `stranded` of `listed` nodes report, and these don't hear those.
