@@ -1,6 +1,7 @@
 //! Unmodified programs written for corosync, on hosts that run ringwright.
 
 use std::fmt::Write as _;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -188,6 +189,22 @@ fn a_program_that_sends_without_reading_never_hangs() {
     lab.until_quorum(&[1, 2], true);
     let output = lab.exec(1, &["timeout", "120", program.to_str().unwrap()]);
     assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
+    std::fs::remove_file(program).unwrap();
+}
+
+/// A node that is left alone delivers its whole backlog at once, right after the change of its ring.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn a_program_gets_all_of_a_backlog_after_a_cut() {
+    let program = compile("backlog");
+    let lab = Lab::up("backlog", "RR");
+    lab.start_all();
+    lab.until_quorum(&[1, 2], true);
+    let mut child = lab.piped(1, &["timeout", "60", program.to_str().unwrap()]);
+    child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+    lab.cut(2);
+    drop(child.stdin.take());
+    assert!(child.wait().unwrap().success(), "{}", lab.log(1));
     std::fs::remove_file(program).unwrap();
 }
 

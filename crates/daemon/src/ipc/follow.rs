@@ -1,8 +1,10 @@
 //! Follows the node's events and notifies the sessions in the same order.
 
+use std::future::pending;
+use std::mem::{replace, take};
 use std::rc::Rc;
 
-use ringwright::{NodeEvent, Reader};
+use ringwright::NodeEvent;
 use ringwright_node::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::yield_now;
@@ -13,6 +15,9 @@ use super::view::{Update, View, Votes};
 
 /// Number of events after which the sessions' tasks get a turn to send.
 const BATCH_MAX: usize = 256;
+
+/// Number of events that are kept while the node is asked for its state. A full send queue holds some 20,000 messages.
+const AHEAD_MAX: usize = 1 << 20;
 
 /// A synchronisation in progress.
 #[derive(Default)]
@@ -30,8 +35,25 @@ struct Progress {
 pub(super) async fn follow(hub: &Rc<Hub>) {
     let mut feed = hub.daemon.handle.feed();
     let mut progress = Progress::default();
+    let (mut events, mut end) = (Vec::new(), Ok(()));
     loop {
-        match handle_batch(hub, &mut feed, &mut progress).await {
+        if end.is_ok() && events.is_empty() {
+            end = feed.recv_many(&mut events, BATCH_MAX).await;
+        }
+        let (batch, received) = (take(&mut events), replace(&mut end, Ok(())));
+        // The node answers no question until it has delivered a backlog, which may be longer than the feed.
+        let read_ahead = async {
+            while end.is_ok() && events.len() < AHEAD_MAX {
+                end = feed.recv_many(&mut events, AHEAD_MAX).await;
+            }
+            pending::<()>().await;
+        };
+        tokio::select! {
+            biased;
+            () = handle_batch(hub, batch, &mut progress) => {}
+            () = read_ahead => {}
+        }
+        match received {
             Ok(()) => yield_now().await,
             Err(RecvError::Closed) => return,
             Err(RecvError::Lagged(count)) => {
@@ -43,14 +65,7 @@ pub(super) async fn follow(hub: &Rc<Hub>) {
     }
 }
 
-/// Waits for events, and handles those available by then.
-async fn handle_batch(
-    hub: &Rc<Hub>,
-    feed: &mut Reader<NodeEvent>,
-    progress: &mut Progress,
-) -> Result<(), RecvError> {
-    let mut events = Vec::new();
-    let received = feed.recv_many(&mut events, BATCH_MAX).await;
+async fn handle_batch(hub: &Rc<Hub>, events: Vec<NodeEvent>, progress: &mut Progress) {
     let mut is_map_stale = false;
     for event in events {
         match event {
@@ -73,7 +88,6 @@ async fn handle_batch(
     if is_map_stale {
         hub.daemon.refresh_map().await;
     }
-    received
 }
 
 impl Hub {
@@ -93,7 +107,7 @@ impl Hub {
             Event::Quorum { quorate, .. } => self.on_votes(quorate).await,
             Event::Synchronised(ring) => {
                 progress.is_running = false;
-                let members = std::mem::take(&mut progress.members);
+                let members = take(&mut progress.members);
                 self.synchronise(ring, members, &progress.together);
                 if let Some(quorate) = progress.quorate.take() {
                     self.on_votes(quorate).await;
@@ -112,7 +126,7 @@ impl Hub {
         members: Vec<NodeId>,
         together: &[NodeId],
     ) {
-        let before = std::mem::take(&mut self.view.borrow_mut().members);
+        let before = take(&mut self.view.borrow_mut().members);
         let stayed = |node: &NodeId| together.contains(node) && members.contains(node);
         let left = before.iter().filter(|node| !stayed(node));
         let left: Vec<_> = left.copied().collect();

@@ -25,8 +25,8 @@ pub(super) struct Outbox {
     sent: Cell<u64>,
     /// True if the program has read no event for [`STALL_MAX`], and none since.
     is_stalled: Cell<bool>,
-    /// True if the connection must end, because the program would miss events.
-    is_closed: Cell<bool>,
+    /// Why the connection must end. The program has missed an event, so it gets no later one.
+    closed: Cell<Option<&'static str>>,
 }
 
 impl Outbox {
@@ -36,7 +36,7 @@ impl Outbox {
             has_events: Notify::new(),
             sent: Cell::new(0),
             is_stalled: Cell::new(false),
-            is_closed: Cell::new(false),
+            closed: Cell::new(None),
         }
     }
 
@@ -49,15 +49,16 @@ impl Outbox {
 
     /// Queues an event, to be sent with others. If too many are queued, [`Outbox::run`] ends the connection.
     pub(super) fn push(&self, event: Message) {
-        if self.events.borrow_mut().push(event).is_err() {
-            self.is_closed.set(true);
+        if self.closed.get().is_none() && self.events.borrow_mut().push(event).is_err() {
+            self.closed.set(Some("it doesn't read its events"));
         }
         self.has_events.notify_one();
     }
 
-    /// Ends the connection.
+    /// Ends the connection, as events were lost before they came here.
     pub(super) fn close(&self) {
-        self.is_closed.set(true);
+        self.closed
+            .set(Some("the daemon has lost some of its events"));
         self.has_events.notify_one();
     }
 
@@ -99,7 +100,7 @@ impl Outbox {
         loop {
             self.has_events.notified().await;
             let (mut pause, mut before) = (PAUSES.0, u64::MAX);
-            while !self.flush()? && !self.is_closed.get() {
+            while !self.flush()? && self.closed.get().is_none() {
                 let blocked = self.events.borrow().blocked();
                 if let Some(blocked) = blocked {
                     tokio::select! {
@@ -117,11 +118,8 @@ impl Outbox {
                 };
                 sleep(pause).await;
             }
-            if self.is_closed.get() {
-                return Err(io::Error::new(
-                    io::ErrorKind::QuotaExceeded,
-                    "it doesn't read its events",
-                ));
+            if let Some(why) = self.closed.get() {
+                return Err(io::Error::new(io::ErrorKind::QuotaExceeded, why));
             }
         }
     }
