@@ -368,18 +368,34 @@ impl KnetSocket {
     }
 }
 
+/// Full fragments have more bytes even with the smallest MTU. Shorter datagrams hardly fill a queue.
+const FRAGMENT_MIN: usize = 400;
+
 /// Groups datagrams by destination. The protocol lets the nodes take turns at the head of a long message, and its choice stays first.
 ///
-/// If they `end_with_token`, its destination stays last. A token that overtook the messages for other nodes would hide the queue of a
-/// narrow uplink from flow control.
+/// If they `end_with_token`, that stays last. A token that overtook the messages for other nodes would hide the queue of a narrow
+/// uplink from flow control. Its destination's messages go with it, unless it is their turn to lead a burst: a short queue would
+/// otherwise drop every copy for that node.
 fn group<A: Copy + Ord>(outgoing: &mut [((u8, A, PacketType), Bytes)], end_with_token: bool) {
-    let last = outgoing
+    let token = outgoing
         .iter()
-        .rfind(|((.., kind), _)| *kind == PacketType::Data);
-    let last = last.filter(|_| end_with_token).map(|((_, to, _), _)| *to);
+        .rposition(|((.., kind), _)| *kind == PacketType::Data);
+    let token = token.filter(|_| end_with_token);
+    let mut last = token.map(|index| outgoing[index].0.1);
     let longest = outgoing.iter().rev().max_by_key(|(_, bytes)| bytes.len());
     let first = longest.map(|((_, to, _), _)| *to);
-    outgoing.sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, Some(*to) < first, *to));
+    let mut burst = outgoing
+        .iter()
+        .filter(|((_, to, _), bytes)| Some(*to) == first && bytes.len() >= FRAGMENT_MIN);
+    let mut end = outgoing.len();
+    if let Some(token) = token.filter(|_| first == last && burst.nth(1).is_some()) {
+        // With several active links, each has a copy of the token.
+        let is_copy = |(_, bytes): &&(_, Bytes)| *bytes == outgoing[token].1;
+        end = token - outgoing[..token].iter().rev().take_while(is_copy).count();
+        last = None;
+    }
+    outgoing[..end]
+        .sort_by_key(|((link, to, _), _)| (*link, Some(*to) == last, Some(*to) < first, *to));
 }
 
 /// Returns true if no more datagrams are pending.
@@ -524,5 +540,22 @@ mod tests {
             .map(|(to, len)| ((0, to, PacketType::Data), Bytes::from(vec![0; len])));
         group(&mut outgoing, false);
         assert_eq!(outgoing.map(|((_, to, _), _)| to), [3, 4, 2, 2]);
+    }
+
+    #[test]
+    fn the_successor_also_gets_its_turn_at_the_head_of_a_burst() {
+        let mut outgoing = [
+            (3, 900),
+            (3, 800),
+            (2, 900),
+            (2, 800),
+            (3, 7),
+            (2, 7),
+            (3, 1),
+        ]
+        .map(|(to, len)| ((0, to, PacketType::Data), Bytes::from(vec![0; len])));
+        group(&mut outgoing, true);
+        assert_eq!(outgoing[6].1.len(), 1);
+        assert_eq!(outgoing.map(|((_, to, _), _)| to), [3, 3, 3, 2, 2, 2, 3]);
     }
 }
