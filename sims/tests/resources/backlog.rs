@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use ringwright_sims::script::Link;
+use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{Cluster, Rng};
 
-use super::ADDRESS;
 use super::patience::{assert_held, managed, run};
+use super::{ADDRESS, configuration};
 
 /// Returns a cluster with the address on node 1, whose links all carry `rate` kbit/s, and such a link.
 fn narrow(all: &[u32], transport: &str, rate: u32) -> (Cluster, Link) {
@@ -100,5 +100,22 @@ fn an_address_moves_before_a_backlog_is_sent() {
         c.crash(1).until("moved", |c| c.holders("ClusterIP") == [2]);
         let delivered = c.delivered(2).len();
         assert!(delivered < 50, "{transport}: {delivered}");
+    }
+}
+
+/// The manager's first message once overtook its own join, and was dropped.
+#[test]
+fn a_change_that_is_requested_as_a_node_starts_is_answered() {
+    for (nodes, transport) in [(1, "knet"), (3, "knet"), (5, "udpu")] {
+        for millis in [0, 1, 5, 60] {
+            let totem = format!("transport: {transport}");
+            let mut c = Cluster::started(managed(nodes, &totem, &[]));
+            for _ in 0..2 {
+                c.pass(Duration::from_millis(millis));
+                let id = c.request(1, configuration(&[], ADDRESS));
+                c.until("answered", |c| c.answer(1, id).is_some());
+                c.crash(1).start(1, Store::Kept);
+            }
+        }
     }
 }

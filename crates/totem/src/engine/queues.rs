@@ -55,8 +55,8 @@ impl Source for SendQueues {
 }
 
 impl Engine {
-    /// Lets the messages of one process overtake those that other processes of this node have queued. Its own keep their order. It must
-    /// only send once its join has been delivered.
+    /// Lets the messages of one process overtake those that other processes of this node have queued. Its own keep their order.
+    /// Call this before the process joins.
     #[doc(hidden)]
     pub fn prioritise(&mut self, pid: u32, group: GroupName) {
         self.urgent = Some((pid, group));
@@ -69,13 +69,14 @@ impl Engine {
     }
 
     pub(super) fn place_of(&self, message: &cpg::Message) -> Place {
-        use cpg::Message::{Mcast, Partial};
-        match (message, &self.urgent) {
-            (Mcast { pid, group, .. } | Partial { pid, group, .. }, Some(urgent))
-                if urgent.0 == *pid && urgent.1 == *group =>
-            {
-                Place::Urgent
-            }
+        use cpg::Message::{Mcast, Partial, ProcJoin};
+        let (Mcast { pid, group, .. } | Partial { pid, group, .. } | ProcJoin { pid, group, .. }) =
+            message
+        else {
+            return Place::Last;
+        };
+        match &self.urgent {
+            Some(urgent) if urgent.0 == *pid && urgent.1 == *group => Place::Urgent,
             _ => Place::Last,
         }
     }

@@ -165,11 +165,14 @@ impl SendQueue {
         (self.bytes, self.sealed) = (0, 0);
     }
 
-    /// Moves all queued messages to the end of `other`.
+    /// Moves all queued messages to the end of `other`, where nothing overtakes them.
     pub fn drain_into(&mut self, other: &mut Self) {
         self.restart();
         other.bytes += core::mem::take(&mut self.bytes);
-        other.messages.append(&mut self.messages);
+        if !self.messages.is_empty() {
+            other.messages.append(&mut self.messages);
+            other.seal();
+        }
         self.sealed = 0;
     }
 

@@ -111,3 +111,23 @@ fn urgent_messages_keep_their_order_and_overtake_nothing_begun_or_sealed() {
         );
     }
 }
+
+#[test]
+fn an_urgent_message_follows_what_is_left_of_a_synchronisation() {
+    for (left, expected) in [(None, &[3, 1][..]), (Some(2), &[1, 2, 3])] {
+        let (mut sync, mut normal) = (SendQueue::new(MTU), SendQueue::new(MTU));
+        normal.push(message(10, 1)).unwrap();
+        if let Some(fill) = left {
+            sync.push(message(10, fill)).unwrap();
+        }
+        sync.drain_into(&mut normal);
+        normal.push(message(10, 3)).unwrap();
+        normal.expedite_last();
+        let packet = next_packet(&mut normal).unwrap();
+        let whole = Reassembly::default().push(NodeId(1), &packet).unwrap();
+        assert_eq!(
+            whole.into_iter().map(|it| it[0]).collect::<Vec<_>>(),
+            expected
+        );
+    }
+}
