@@ -79,7 +79,7 @@ fn addresses_move_with_two_interfaces_and_ipv6() {
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn paused_nodes_cause_no_failures() {
-    let lab = Lab::up("late", "RRR");
+    let lab = Lab::up("lateip", "RRR");
     lab.start_all();
     lab.until_ring(&[1, 2, 3]);
     let ip = |target| address("ClusterIP", "192.168.56.99", target);

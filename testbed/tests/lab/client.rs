@@ -2,12 +2,13 @@
 //! order, while a third node is killed and rejoins.
 
 use std::io::{BufRead, BufReader, Write};
-use std::path::PathBuf;
-use std::process::{Child, Command};
+use std::process::Child;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
 use ringwright_testbed::{Lab, RINGWRIGHT, TIME_LIMIT};
+
+use crate::compiled::compile;
 
 /// Number of messages from each sender.
 const COUNT: usize = 10_000;
@@ -32,20 +33,6 @@ fn fnv1a(bytes: &[u8]) -> u32 {
     bytes.iter().fold(2_166_136_261, |h, &b| {
         (h ^ u32::from(b)).wrapping_mul(16_777_619)
     })
-}
-
-fn compile_client() -> PathBuf {
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/cpg_client.c");
-    let program =
-        std::env::temp_dir().join(format!("ringwright-cpg-client-{}", std::process::id()));
-    let compiled = Command::new("cc")
-        .args(["-O2", "-Wall", "-o"])
-        .arg(&program)
-        .args([source, "-lcpg"])
-        .status();
-    let compiled = compiled.is_ok_and(|status| status.success());
-    assert!(compiled, "a C compiler and libcpg-dev are needed");
-    program
 }
 
 /// Receives the lines of a child's output.
@@ -167,9 +154,9 @@ pub(crate) fn messages_in_the_same_order(lab: &Lab) {
 
 /// Checks that clients on hosts 1 and 2 receive the same messages. `disturb` runs after each sixteenth of them.
 pub(crate) fn disturbed_messages(lab: &Lab, disturb: &dyn Fn(usize)) {
-    let client = compile_client();
+    let client = compile("cpg_client");
     lab.until_ring(&[1, 2, 3]);
-    let clients = Clients::start(lab, client.to_str().expect("a path in UTF-8"));
+    let clients = Clients::start(lab, &client.path);
     let here = clients.collect(disturb);
     let there = clients.end();
     assert_eq!(there.len(), 2 * COUNT);
@@ -198,10 +185,9 @@ pub(crate) fn disturbed_messages(lab: &Lab, disturb: &dyn Fn(usize)) {
 
 /// Runs the C client on all hosts: each program receives all messages, in the same order.
 pub(crate) fn bursts_from_all(lab: &Lab) {
-    let client = compile_client();
-    let client = client.to_str().expect("a path in UTF-8");
+    let client = compile("cpg_client");
     let start = |host| {
-        let program = lab.piped(host, &["timeout", "60", client, GROUP, "3", "3000"]);
+        let program = lab.piped(host, &["timeout", "60", &client.path, GROUP, "3", "3000"]);
         thread::spawn(move || program.wait_with_output().unwrap())
     };
     let started: Vec<_> = lab.hosts().map(start).collect();

@@ -2,12 +2,10 @@
 
 use std::fmt::Write as _;
 use std::io::Read;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use ringwright_testbed::{Kind, Lab, QUORUM_PLAIN, ringwright_node};
 
-const LIBRARIES: [&str; 5] = ["cfg", "cmap", "cpg", "quorum", "votequorum"];
+use crate::compiled::{LIBRARIES, compile};
 
 /// Commands with the same output on corosync and ringwright.
 const TOOLS: [&[&str]; 13] = [
@@ -32,22 +30,6 @@ const CPGTOOL: [&[&str]; 4] = [
     &["corosync-cpgtool", "-n"],
     &["corosync-cpgtool", "-d", ","],
 ];
-
-/// Compiles a program of the directory `libraries`.
-fn compile(source: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/libraries");
-    let name = format!("ringwright-{source}-{}", std::process::id());
-    let program = std::env::temp_dir().join(name);
-    let compiled = Command::new("cc")
-        .args(["-O1", "-Wall", "-Werror", "-o"])
-        .arg(&program)
-        .arg(directory.join(source).with_extension("c"))
-        .args(LIBRARIES.map(|library| format!("-l{library}")))
-        .status();
-    let compiled = compiled.is_ok_and(|status| status.success());
-    assert!(compiled, "a C compiler and corosync's headers are needed");
-    program
-}
 
 fn printed_on(lab: &Lab, host: usize, command: &[&str]) -> String {
     let output = lab.exec(host, &[&["timeout", "20"], command].concat());
@@ -128,10 +110,8 @@ fn restart_with_sockets(lab: &Lab) {
 fn tools_and_libraries_get_corosync_answers() {
     let programs = LIBRARIES.map(compile);
     let helpers = ["member", "killed"].map(compile);
-    let [member, killed] = helpers.each_ref().map(|path| path.to_str().unwrap());
-    let libraries = programs
-        .iter()
-        .map(|program| vec![program.to_str().unwrap()]);
+    let [member, killed] = helpers.each_ref().map(|it| it.path.as_str());
+    let libraries = programs.iter().map(|program| vec![program.path.as_str()]);
     let mut commands: Vec<_> = TOOLS
         .iter()
         .map(|tool| tool.to_vec())
@@ -175,9 +155,6 @@ fn tools_and_libraries_get_corosync_answers() {
         }
     }
     assert!(differences.is_empty(), "{differences}");
-    for program in programs.iter().chain(&helpers) {
-        std::fs::remove_file(program).unwrap();
-    }
 }
 
 #[test]
@@ -187,9 +164,8 @@ fn a_program_that_sends_without_reading_never_hangs() {
     let lab = Lab::up("bulk", "RR");
     lab.start_all();
     lab.until_quorum(&[1, 2], true);
-    let output = lab.exec(1, &["timeout", "120", program.to_str().unwrap()]);
+    let output = lab.exec(1, &["timeout", "120", &program.path]);
     assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
-    std::fs::remove_file(program).unwrap();
 }
 
 /// A node that is left alone delivers its whole backlog at once, right after the change of its ring.
@@ -200,12 +176,11 @@ fn a_program_gets_all_of_a_backlog_after_a_cut() {
     let lab = Lab::up("backlog", "RR");
     lab.start_all();
     lab.until_quorum(&[1, 2], true);
-    let mut child = lab.piped(1, &["timeout", "60", program.to_str().unwrap()]);
+    let mut child = lab.piped(1, &["timeout", "60", &program.path]);
     child.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
     lab.cut(2);
     drop(child.stdin.take());
     assert!(child.wait().unwrap().success(), "{}", lab.log(1));
-    std::fs::remove_file(program).unwrap();
 }
 
 /// A quorum device on host 3 that has a vote for all nodes but one.
