@@ -76,6 +76,87 @@ fn a_member_that_restarts_and_misses_another_goes_itself() {
     }
 }
 
+/// While a ring forms, two to four nodes stop hearing all but each other. They are still heard.
+fn downlink_fails(seed: u64) {
+    let (mut rng, millis) = (Rng::new(seed), Duration::from_millis);
+    let nodes = *rng.pick(&[6, 8, 8, 12, 20]);
+    let short = "token: 1000\ntoken_coefficient: 50";
+    let totems = [
+        FAST.to_owned(),
+        String::new(),
+        format!("transport: udpu\n{short}\nfailure_detection: fast"),
+        format!("{short}\nfailure_detection: fast"),
+        format!("transport: udpu\n{short}"),
+    ];
+    let mut c = idle(settings(
+        &conf(nodes, rng.pick(&totems).as_str()),
+        &[],
+        seed,
+    ));
+    let (all, delay) = (without(nodes, &[]), *rng.pick(&[1, 3, 10]));
+    let link = Link {
+        delay: millis(delay),
+        jitter: millis(delay),
+        ..Link::default()
+    };
+    c.link(&all, &all, link.clone()).pass(millis(3000));
+    let (count, mut sick) = (rng.range(2, u64::from((nodes - 1) / 2).min(4)), Vec::new());
+    while (sick.len() as u64) < count {
+        let node = *rng.pick(&all);
+        if !sick.contains(&node) {
+            sick.push(node);
+        }
+    }
+    let healthy = without(nodes, &sick);
+    // No restart, a quick one, or one after the others have formed their ring.
+    if let restart @ 1.. = rng.range(0, 5) {
+        c.crash(sick[0]);
+        if restart > 2 {
+            c.pass(millis(4000));
+        }
+        let gathered = |c: &Cluster| c.node(healthy[0]).engine().ring().stats().gather_entered;
+        let before = gathered(c.start(sick[0], Store::Kept));
+        assert!((0..10_000).any(|_| gathered(c.pass(millis(1))) > before));
+    }
+    // JOINs are under way, or the commit token is.
+    let latest = *rng.pick(&[delay * 4, delay * u64::from(nodes) * 2 + 60]);
+    c.pass(Duration::from_micros(rng.range(0, latest * 1000)));
+    for &node in &sick {
+        c.cut_one_way(&healthy, &[node])
+            .pass(Duration::from_micros(rng.range(0, delay * 1000)));
+    }
+    let longest = *rng.pick(&[2000, 6000, 20_000]);
+    for _ in 0..rng.range(200, longest) / 200 {
+        c.multicast(healthy[0], 20);
+        c.pass(millis(200));
+    }
+    c.link(&all, &all, link)
+        .pass(millis(20_000))
+        .until_one_ring();
+    assert_together(&c, nodes, &sick, seed);
+}
+
+#[test]
+fn members_that_hear_only_each_other_exclude_nobody() {
+    [5, 222, 614, 766].into_iter().for_each(downlink_fails);
+}
+
+#[test]
+fn an_accused_member_that_waits_for_the_commit_token_speaks_up() {
+    [471, 887, 1498].into_iter().for_each(downlink_fails);
+}
+
+#[test]
+fn a_member_is_reinstated_although_another_was_in_vain() {
+    downlink_fails(2454);
+}
+
+#[test]
+#[ignore = "takes minutes"]
+fn long_no_failing_downlink_separates_healthy_members() {
+    (0..2000).for_each(downlink_fails);
+}
+
 #[test]
 fn a_late_message_is_not_resent_at_every_visit() {
     let mut c = idle(settings(&conf(5, FAST), &[], 1));

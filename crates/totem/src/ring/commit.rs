@@ -129,8 +129,8 @@ impl Commit {
             && cx.has_waited_half();
         let news = swallows && cx.fail(from) || news;
         let blocks = accuses && self.is_disputed(cx, from) || is_heeded && cx.stays_deaf(from);
-        if cx.is_from_deaf(join) {
-            // Perhaps it only hears nothing because all others have passed on the token.
+        if cx.is_from_deaf(join) || is_heeded && join.failed_list.contains(&cx.me) {
+            // Perhaps it only misses this node, or all, because they have passed on the token.
             cx.answer_call(from);
         }
         (gathers_again || news || blocks)

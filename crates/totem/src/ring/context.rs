@@ -10,7 +10,7 @@ use super::arrivals::Arrivals;
 use super::disputes::Disputes;
 use super::event::Event;
 use super::lists::{self, Lists};
-use super::mode::{Cause, DEAF, Mode, Stance, Stances};
+use super::mode::{Cause, DEAF, HEARS_FEW, Mode, Stance, Stances};
 use super::outsiders::Outsiders;
 use super::outsiders::clique::Clique;
 use super::pace::Pace;
@@ -283,7 +283,8 @@ impl Context {
     pub(super) fn note_join(&mut self, join: &Join) {
         let node = join.system_from;
         if node != self.me {
-            self.note_stance(node, Stance::decode(join.header.encapsulated & !DEAF));
+            let stance = join.header.encapsulated & !(DEAF | HEARS_FEW);
+            self.note_stance(node, Stance::decode(stance));
         }
         let is_deaf = self.is_from_deaf(join);
         self.arrivals.set_deaf(node, is_deaf, self.now);
@@ -451,6 +452,9 @@ impl Context {
             proc_list: proc.to_vec(),
             failed_list: failed.to_vec(),
         };
+        if !failed.is_empty() && !join.is_leave() && self.hears_few() {
+            join.header.encapsulated |= HEARS_FEW;
+        }
         self.join_sent = join.encode();
         if self.is_deaf() && !join.is_leave() {
             join.header.encapsulated |= DEAF;

@@ -46,6 +46,19 @@ impl Context {
             && self.lists.candidates().nth(1).is_some()
     }
 
+    /// Returns true if JOINs come from less than half of the members. Nodes behind one broken uplink still hear each other.
+    pub(super) fn hears_few(&self) -> bool {
+        let members = &self.installed.members;
+        let is_heard = |node: &&NodeId| {
+            **node == self.me
+                || self
+                    .arrivals
+                    .last(**node)
+                    .is_some_and(|at| self.is_recent(at))
+        };
+        !self.is_corosync() && members.iter().filter(is_heard).count() * 2 < members.len()
+    }
+
     /// Tells the others that this node hears again. In a large ring its next JOIN would come after their time for a silent node.
     pub(super) fn retract_deafness(&mut self) {
         if self.said_deaf && self.is_large() && !self.is_deaf() {

@@ -2,6 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
+use super::mode::HEARS_FEW;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
 
@@ -10,6 +11,8 @@ use crate::{Instant, NodeId};
 pub(super) struct Disputes {
     /// For each accuser, the members that its last JOIN declared failed, and since when its JOINs have.
     open: BTreeMap<NodeId, BTreeMap<NodeId, Instant>>,
+    /// When each accuser last said that it hears few members.
+    heard_few: BTreeMap<NodeId, Instant>,
     /// When each node first fell under suspicion, even if that was taken back.
     blamed: BTreeMap<NodeId, Instant>,
     /// The first member that declared each one failed, without breaking away in the same JOIN.
@@ -25,6 +28,9 @@ impl Disputes {
         let failed = join.failed_list.iter().copied();
         let accused = failed.filter(|node| members.binary_search(node).is_ok());
         self.set_accused(from, accused.clone(), now);
+        if join.header.encapsulated & HEARS_FEW != 0 {
+            self.heard_few.insert(from, now);
+        }
         let is_kept =
             |node: &&NodeId| join.proc_list.contains(node) && !join.failed_list.contains(node);
         let keeps_few = || members.iter().filter(is_kept).count() * 2 <= members.len();
@@ -57,6 +63,10 @@ impl Disputes {
     /// Returns since when `accuser` has declared `node` failed, if it still does.
     pub(super) fn since(&self, accuser: NodeId, node: NodeId) -> Option<Instant> {
         self.open.get(&accuser)?.get(&node).copied()
+    }
+
+    pub(super) fn heard_few(&self, accuser: NodeId) -> Option<Instant> {
+        self.heard_few.get(&accuser).copied()
     }
 
     pub(super) fn accusers(&self, node: NodeId) -> impl Iterator<Item = NodeId> {

@@ -11,6 +11,8 @@ use crate::NodeId;
 
 /// The bit beside the stance, in byte 4 of a JOIN, by which a node says that it receives nothing.
 pub(super) const DEAF: u8 = 0x20;
+/// The bit by which it says that it hears less than half of the members.
+pub(super) const HEARS_FEW: u8 = 0x10;
 
 /// The operator's choice: `totem.failure_detection`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

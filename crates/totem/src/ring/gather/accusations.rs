@@ -151,14 +151,16 @@ fn is_alive(cx: &Context, node: NodeId, sign: Option<Instant>) -> bool {
 }
 
 /// Returns true if `accuser` has had its time to reinstate `node`: twice what the slowest node takes. corosync never does, so its
-/// disputes only wait for the JOINs of the others.
+/// disputes only wait for the JOINs of the others. The time only runs once the accuser hears most members, unless it is deaf and loses anyway.
 fn is_due(cx: &Context, accuser: NodeId, node: NodeId) -> bool {
     let mut grace = cx.timing.consensus / 2;
     if cx.reinstate_after().is_none() || cx.stances.is_corosync(accuser) {
         grace = grace.min(cx.usual_answer());
     }
-    let since = cx.disputes.since(accuser, node);
-    since.is_some_and(|since| cx.now >= since + grace)
+    let is_deaf = cx.arrivals.deaf_since(accuser).is_some();
+    let impaired = cx.disputes.heard_few(accuser).filter(|_| !is_deaf);
+    let is_over = |since| cx.now >= since + grace;
+    cx.disputes.since(accuser, node).is_some_and(is_over) && impaired.is_none_or(is_over)
 }
 
 /// Returns which of two live members has to go. The first difference decides:

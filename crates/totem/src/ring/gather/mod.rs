@@ -201,7 +201,8 @@ impl Gather {
         let is_endless = cx.reinstatements == REINSTATEMENTS_MAX
             || cx.now > cx.reinstating_since + cx.timing.consensus * 2;
         // corosync never reinstates nodes: once it has repeated its failed list, another reinstatement changes nothing.
-        let is_useless = is_endless || cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
+        let was_refused = cx.reinstatements > 0 && !self.heard.is_subset(&cx.agreeing);
+        let is_useless = is_endless || was_refused && !self.owes_reinstatement(cx);
         if self.is_unanimous(cx) || cx.failed_to_receive || is_useless {
             cx.start(Timer::Reinstate, reinstate_after);
             return None;
@@ -223,6 +224,15 @@ impl Gather {
         cx.reinstatements += 1;
         cx.ignore_failures_until = cx.now + reinstate_after * 2;
         Some(Phase::Gather(Self::enter(cx, GatherReason::Reinstate)))
+    }
+
+    /// Returns true if an accused member answers that the last reinstatement didn't cover. It might lose the dispute otherwise.
+    fn owes_reinstatement(&self, cx: &Context) -> bool {
+        let is_owed = |&node: &NodeId| {
+            let is_loyal = cx.is_member(node) && !cx.disputes.has_broken_away(node);
+            is_loyal && self.heard.contains(&node) && !cx.reinstated.contains(&node)
+        };
+        cx.installed.is_native && cx.lists.failed().iter().any(is_owed)
     }
 
     /// Returns a node that we hear and that most other nodes keep declaring failed, usually because their nodelists lack it. Without it we
