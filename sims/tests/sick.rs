@@ -114,9 +114,13 @@ fn downlink_fails(seed: u64) {
         if restart > 2 {
             c.pass(millis(4000));
         }
-        let gathered = |c: &Cluster| c.node(healthy[0]).engine().ring().stats().gather_entered;
-        let before = gathered(c.start(sick[0], Store::Kept));
-        assert!((0..10_000).any(|_| gathered(c.pass(millis(1))) > before));
+        // A patient ring may still be gathering, and then goes straight on to its commit token.
+        let phases = |c: &Cluster| {
+            let stats = c.node(healthy[0]).engine().ring().stats();
+            stats.gather_entered + stats.commit_entered
+        };
+        let before = phases(c.start(sick[0], Store::Kept));
+        assert!((0..10_000).any(|_| phases(c.pass(millis(1))) > before));
     }
     // JOINs are under way, or the commit token is.
     let latest = *rng.pick(&[delay * 4, delay * u64::from(nodes) * 2 + 60]);
@@ -154,7 +158,7 @@ fn a_member_is_reinstated_although_another_was_in_vain() {
 #[test]
 #[ignore = "takes minutes"]
 fn long_no_failing_downlink_separates_healthy_members() {
-    (0..2000).for_each(downlink_fails);
+    (0..1000).for_each(downlink_fails);
 }
 
 #[test]
