@@ -158,7 +158,7 @@ fn a_member_is_reinstated_although_another_was_in_vain() {
 #[test]
 #[ignore = "takes minutes"]
 fn long_no_failing_downlink_separates_healthy_members() {
-    (0..1000).for_each(downlink_fails);
+    (0..2000).for_each(downlink_fails);
 }
 
 #[test]
