@@ -95,6 +95,10 @@ impl Absent {
         match self.0 {}
     }
 
+    pub(crate) fn queueing_max(&self) -> Option<core::time::Duration> {
+        match self.0 {}
+    }
+
     pub(crate) fn on_ring(&mut self, _: Instant, _: &Configuration) {
         match self.0 {}
     }
