@@ -60,8 +60,11 @@ pub fn together<W: World>(world: &W, settings: &Settings) -> Result<(), Violatio
                 status.ring_id, first.ring_id
             ));
         }
-        // With `wait_for_all`, a node isn't quorate before it has seen all others.
-        let waits = settings.quorum.two_node != 0 || settings.quorum.wait_for_all.unwrap_or(0) != 0;
+        // With `wait_for_all`, a node isn't quorate before it has seen all others. `two_node` implies that option, unless it is
+        // ignored in favour of a plain majority.
+        let options = &settings.quorum;
+        let is_implied = options.two_node != 0 && !options.is_plain_majority();
+        let waits = is_implied || options.wait_for_all.unwrap_or(0) != 0;
         let expected = quorum::is_majority(live.len(), &settings.quorum);
         if status.quorate != expected && !(waits && live.len() < settings.ids().len()) {
             return fail(format!(

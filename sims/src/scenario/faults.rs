@@ -44,7 +44,7 @@ fn cut(draft: &mut Draft) -> Story {
 }
 
 fn cut_at_start(draft: &mut Draft) -> Story {
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     Story {
         script: format!("0s cut 1 <> 2,3\n{START}10s heal"),
         expect: format!(

@@ -31,7 +31,7 @@ pub(super) const ALL: &[Scenario] = &[
 fn alone(draft: &mut Draft) -> Story {
     let phase = draft.time("phi", 0.0, 1.0);
     let gap = draft.time("g", 0.1, 3.0);
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     let gone = 3.0 + phase;
     let back = gone + gap;
     let (second, third) = (6.5 + gap, 8.5 + gap);

@@ -53,7 +53,7 @@ fn base(draft: &mut Draft) -> Story {
 }
 
 fn staggered(draft: &mut Draft) -> Story {
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     Story {
         script: "0s start 1; 5s start 2; 10s start 3".into(),
         expect: format!(
@@ -69,7 +69,7 @@ fn staggered(draft: &mut Draft) -> Story {
 
 fn late_address(draft: &mut Draft) -> Story {
     let late = draft.time("d", 0.0, 0.5);
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     let assigned_at = 0.5 + late;
     let expect = match draft.implementation {
         // It waits until the address appears.
@@ -93,7 +93,7 @@ fn late_address(draft: &mut Draft) -> Story {
 }
 
 fn key(draft: &mut Draft) -> Story {
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     draft.setup.machine(NodeId(1)).key = Some(1);
     let expect = match draft.implementation {
         Implementation::Corosync2_3_3 | Implementation::Corosync2_4_3 => format!(
@@ -117,7 +117,7 @@ fn key(draft: &mut Draft) -> Story {
 }
 
 fn self_list(draft: &mut Draft) -> Story {
-    let pair = if draft.two_node { '-' } else { 'Q' };
+    let pair = if draft.is_safe() { 'Q' } else { '-' };
     let alone = if draft.two_node {
         ALONE.to_owned()
     } else {

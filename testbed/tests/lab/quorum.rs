@@ -194,7 +194,11 @@ fn wait_for_all_applies_after_all_lost_quorum() {
 #[ignore = "runs real daemons in network namespaces"]
 fn safe_two_node_gives_no_lone_node_quorum() {
     let lab = configured("safe", "RRR", " two_node: 1\n");
-    lab.start_all();
+    // A majority doesn't wait for the third node.
+    lab.start(2);
+    lab.start(3);
+    lab.until_quorum(&[2, 3], true);
+    lab.start(1);
     lab.until_quorum(&[1, 2, 3], true);
     carry_out(&lab, "cut 1");
     lab.until_quorum(&[2, 3], true);

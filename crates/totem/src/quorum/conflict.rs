@@ -143,11 +143,13 @@ pub enum Notice {
     TieBreakerNodeUnused,
     /// `auto_tie_breaker_node` is not `lowest`, `highest` or a list of ids: the tie breaker is disabled. Rule 3.
     TieBreakerNodeUnreadable,
-    /// `two_node` was disabled because the cluster does not have exactly two nodes; `wait_for_all` stays on if `two_node` enabled
-    /// it. Not in corosync; see [`TwoNode::Strict`](super::TwoNode::Strict).
+    /// `two_node` was disabled because the cluster does not have exactly two nodes. Not in corosync; see
+    /// [`TwoNode::Strict`](super::TwoNode::Strict).
     TwoNodeOff {
         /// The number of configured nodes; without a nodelist, the expected votes.
         nodes: u32,
+        /// True if `wait_for_all` is on all the same.
+        waits_for_all: bool,
     },
     /// `two_node` was disabled in favour of `auto_tie_breaker`; `wait_for_all` stays on if `two_node` enabled it. Rule 5.
     TwoNodeYields,
@@ -250,10 +252,14 @@ impl fmt::Display for Notice {
             Self::TieBreakerNodeUnreadable => f.write_str(
                 "auto_tie_breaker is switched off: auto_tie_breaker_node is not lowest, highest or a list of node ids",
             ),
-            Self::TwoNodeOff { nodes } => write!(
+            Self::TwoNodeOff { nodes, waits_for_all } => write!(
                 f,
-                "two_node is switched off: it is safe with exactly two nodes only, and {nodes} are configured \
-                 (a majority is needed; wait_for_all stays as two_node asked)"
+                "two_node is switched off: it is safe with exactly two nodes only, and {nodes} are configured ({})",
+                if *waits_for_all {
+                    "a majority is needed, and wait_for_all stays on"
+                } else {
+                    "a majority is quorate, without wait_for_all"
+                }
             ),
             Self::TwoNodeYields => f.write_str(
                 "two_node is switched off: auto_tie_breaker is on (wait_for_all stays as two_node asked)",

@@ -189,7 +189,9 @@ impl fmt::Display for Change {
             Self::Gain(votes) => write!(f, "{votes} more {}", noun(*votes)),
             Self::Lose(votes) => write!(f, "the loss of {votes} {}", noun(*votes)),
             Self::QuorateNodeJoins => f.write_str("a quorate node joining"),
-            Self::CancelWaitForAll => f.write_str("an operator cancelling wait_for_all"),
+            Self::CancelWaitForAll => f.write_str(
+                "an operator cancelling wait_for_all, with `ringwright quorum cancel-wait-for-all`",
+            ),
             Self::LowerExpected(votes) => {
                 write!(f, "an operator lowering the expected votes to {votes}")
             }

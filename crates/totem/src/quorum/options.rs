@@ -98,9 +98,10 @@ impl DeviceOptions {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum TwoNode {
     /// As documented in votequorum(5): only in a cluster of exactly two nodes, that is a nodelist of two, or no nodelist and
-    /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled, but
-    /// `wait_for_all` stays on if `two_node` enabled it, as when `auto_tie_breaker` overrides `two_node`. That can only delay quorum,
-    /// never split the cluster, and keeps us from releasing a waiting corosync peer early.
+    /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled.
+    ///
+    /// The `wait_for_all` that `two_node` implies is then dropped too, if three or more nodes are listed and only a majority of their
+    /// votes can be quorate. It stays on with `last_man_standing`, `allow_downscale`, `auto_tie_breaker` or lowered `expected_votes`.
     #[default]
     Strict,
     /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three can split into two or three

@@ -186,7 +186,22 @@ impl Evaluation<'_> {
         let strict = self.settings.two_node_semantics == TwoNode::Strict;
         if strict && self.settings.two_node != 0 && nodes != 2 {
             self.settings.two_node = 0;
-            self.notices.push(Notice::TwoNodeOff { nodes });
+            // Two majorities always share a node, so a plain majority has no reason to wait for the other nodes. If other options
+            // can make a minority quorate, the wait may be all that keeps two sides apart after a restart, so it stays. With a tie
+            // breaker, corosync keeps the wait as well, and rule 6 depends on it.
+            let is_wait_needless = self.settings.wait_for_all_auto
+                && self.options.is_plain_majority()
+                && !self.settings.last_man_standing
+                && !self.settings.allow_downscale
+                && !self.settings.tie_breaker.is_on();
+            if is_wait_needless {
+                self.settings.wait_for_all = 0;
+            }
+            let waits_for_all = self.settings.wait_for_all != 0;
+            self.notices.push(Notice::TwoNodeOff {
+                nodes,
+                waits_for_all,
+            });
         }
     }
 

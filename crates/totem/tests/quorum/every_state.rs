@@ -124,7 +124,7 @@ fn a_majority_never_has_two_quorate_sides() {
 
 #[test]
 fn strict_two_node_never_has_two_quorate_sides() {
-    assert_eq!(search(&two_node_of_three()), Found::Safe(2814));
+    assert_eq!(search(&two_node_of_three()), Found::Safe(1067));
 }
 
 #[test]

@@ -63,21 +63,72 @@ fn strict_two_node_is_off_with_three_nodes() {
         ..Options::new([1, 2, 3])
     };
     let (_, notices) = Votequorum::new(n(1), &options, None).unwrap();
-    assert_eq!(notices, [Notice::TwoNodeOff { nodes: 3 }]);
+    assert_eq!(
+        notices,
+        [Notice::TwoNodeOff {
+            nodes: 3,
+            waits_for_all: false
+        }]
+    );
     let all = "[n1, n2, n3] yes 3 3 2";
     play(
         options,
         &[
             (up(1), &["[n1] no 3 1 2"]),
-            (up(2), &["[n1, n2] no 3 2 2"]),
+            // A majority doesn't wait for the third node, neither at the start nor after all have lost quorum.
+            (up(2), &["[n1, n2] yes 3 2 2"]),
             (up(3), &[all]),
             (cut(3), &["[n1, n2] yes 3 2 2", "[n3] no 3 1 2"]),
             (cut(2), &["[n1] no 3 1 2", "[n2] no 3 1 2", "[n3] no 3 1 2"]),
-            // All nodes have lost quorum, so all must meet again.
-            (heal(2), &["[n1, n2] no 3 2 2", "[n3] no 3 1 2"]),
+            (heal(2), &["[n1, n2] yes 3 2 2", "[n3] no 3 1 2"]),
             (heal(3), &[all]),
         ],
     );
+}
+
+#[test]
+fn strict_two_node_keeps_wait_for_all_if_it_is_set_or_a_minority_can_be_quorate() {
+    let five = || Options {
+        two_node: 1,
+        ..Options::new(1..=5)
+    };
+    for options in [
+        Options {
+            wait_for_all: Some(1),
+            ..five()
+        },
+        Options {
+            last_man_standing: 1,
+            ..five()
+        },
+        Options {
+            allow_downscale: 1,
+            ..five()
+        },
+        Options {
+            auto_tie_breaker: 1,
+            ..five()
+        },
+        Options {
+            expected_votes: 4,
+            ..five()
+        },
+    ] {
+        let (_, notices) = Votequorum::new(n(1), &options, None).unwrap();
+        assert_eq!(
+            notices,
+            [Notice::TwoNodeOff {
+                nodes: 5,
+                waits_for_all: true
+            }],
+            "{options:?}"
+        );
+        let three = up_together(options.clone(), 3);
+        assert!(
+            rows(&three)[0].starts_with("[n1, n2, n3] no"),
+            "{options:?}"
+        );
+    }
 }
 
 #[test]
