@@ -24,7 +24,7 @@ def built(variable, path, *options):
 @functools.cache
 def ringwright():
     """Returns the path of a release build, or the one in RINGWRIGHT."""
-    return built("RINGWRIGHT", "release/ringwright", "--release")
+    return built("RINGWRIGHT", "release/ringwright", "--release", "--workspace")
 
 
 @functools.cache

@@ -5,6 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ringwright_node::Instant;
+use ringwright_turmoil::internal::panic_text;
 
 use crate::check::{self, Violation};
 use crate::digest::Digest;
@@ -102,12 +103,6 @@ pub fn seed<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) -> Resu
     details.extend(plan.service.map(|it| format!("\nworld: {}", it.world)));
     let replay = replay_line::<W>(schedule, seed, nodes);
     Err(Failed { details, replay })
-}
-
-pub(crate) fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("no message")
 }
 
 /// Runs a plan to the end of its faults, then until the world has settled, and checks the history.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use ringwright_node::{Event, Instant};
 use serde::{Deserialize, Serialize};
 
+use crate::Rng;
 use crate::convergence::Site;
 use crate::history::RecordKind;
-use crate::rng::Rng;
 use crate::run::run_until;
 use crate::script::{Store, Verb};
 use crate::settings::Settings;

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::{ClusterError, Node, State};
-use ringwright_sims::{FaultKind, Roster, Search, Trial};
+use ringwright_turmoil::{FaultKind, Roster, Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use tracing_subscriber::EnvFilter;

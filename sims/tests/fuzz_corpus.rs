@@ -1,72 +1,27 @@
 //! Runs the fuzzers' corpus and random mutations of it, as regression tests for their findings.
 
-use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-fn corpus(target: &str) -> Vec<Vec<u8>> {
-    let corpus = Path::new(env!("CARGO_MANIFEST_DIR"))
+use ringwright_sims::fuzz::corpus::{edit, replay};
+
+fn corpus(target: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../fuzz/corpus")
-        .join(target);
-    let entries = fs::read_dir(&corpus).unwrap_or_else(|e| panic!("{}: {e}", corpus.display()));
-    let mut paths: Vec<_> = entries
-        .map(|entry| entry.expect("an entry").path())
-        .collect();
-    paths.sort();
-    let read = |path| fs::read(path).expect("a readable file");
-    paths.into_iter().map(read).collect()
-}
-
-/// Runs every file of a target's corpus, and returns their number.
-fn replay(target: &str, run: fn(&[u8])) -> usize {
-    corpus(target).iter().inspect(|data| run(data)).count()
-}
-
-/// Runs `times` random edits of a target's corpus: bytes changed, cut out or taken from another file.
-fn edit(target: &str, run: fn(&[u8]), times: u32) {
-    let corpus = corpus(target);
-    let mut state = 0x9e37_79b9_7f4a_7c15_u64;
-    let mut below = |limit: usize| {
-        // Knuth's generator; its upper bits are the random ones.
-        state = state
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
-        usize::try_from(state >> 33).expect("31 bits") % limit.max(1)
-    };
-    for _ in 0..times {
-        let mut data = corpus[below(corpus.len())].clone();
-        for _ in 0..=below(4) {
-            let start = below(data.len());
-            let end = data.len().min(start + 1 + below(8));
-            let other = &corpus[below(corpus.len())];
-            let piece = below(other.len());
-            match below(3) {
-                0 if start < end => data[start] = u8::try_from(below(256)).expect("a byte"),
-                1 => drop(data.drain(start..end)),
-                _ => drop(data.splice(start..start, other[piece..].iter().take(64).copied())),
-            }
-        }
-        run(&data);
-    }
+        .join(target)
 }
 
 #[test]
 fn mutations_of_the_corpus_pass() {
-    edit("decode", ringwright_sims::fuzz::decode, 200_000);
-    edit("node", ringwright_sims::fuzz::node, 1_000);
-    edit("journal", ringwright_sims::fuzz::journal, 20_000);
+    edit(&corpus("decode"), ringwright_sims::fuzz::decode, 200_000);
+    edit(&corpus("node"), ringwright_sims::fuzz::node, 1_000);
 }
 
 #[test]
 fn the_decode_corpus_passes() {
-    assert!(replay("decode", ringwright_sims::fuzz::decode) > 20);
+    assert!(replay(&corpus("decode"), ringwright_sims::fuzz::decode) > 20);
 }
 
 #[test]
 fn the_node_corpus_passes() {
-    assert!(replay("node", ringwright_sims::fuzz::node) > 10);
-}
-
-#[test]
-fn the_journal_corpus_passes() {
-    assert!(replay("journal", ringwright_sims::fuzz::journal) > 3);
+    assert!(replay(&corpus("node"), ringwright_sims::fuzz::node) > 10);
 }

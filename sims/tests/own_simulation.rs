@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::{Node, State};
-use ringwright_sims::{FaultKind, Hosts, Search, Trial};
+use ringwright_turmoil::{FaultKind, Hosts, Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 

@@ -91,7 +91,11 @@ fn packages_have_only_allowed_dependencies() {
             "explain",
             "logs totem knet node config ringwright term sims trace",
         ),
-        ("sims", "totem knet node config ringwright placement"),
+        ("turmoil", "ringwright"),
+        (
+            "sims",
+            "totem knet node config ringwright placement turmoil",
+        ),
         ("benches", "totem knet node placement sims"),
         ("board", "ringwright"),
         ("demo", "totem config"),

@@ -1,4 +1,4 @@
-//! The daemon and its commands, on loopback addresses. They need all programs: run them with `--workspace`, or after `cargo build`.
+//! The daemon and its commands, on loopback addresses. They need all programs: run them with `--workspace`, or after `cargo build --workspace`.
 
 mod commands;
 mod journal;

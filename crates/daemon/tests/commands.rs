@@ -72,7 +72,7 @@ fn assert_corosync_output(cluster: &Loopback, daemon: &Daemon, ring: &str) {
         after_date,
         ":  corosync_votequorum\nNodes:            3\nNode ID:          1\nRing ID:          RING\nQuorate:          Yes\n\n\
          Votequorum information\n----------------------\nExpected votes:   3\nHighest expected: 3\nTotal votes:      3\n\
-         Quorum:           2  \nFlags:            Quorate WaitForAll \n\n\
+         Quorum:           2  \nFlags:            Quorate \n\n\
          Membership information\n----------------------\n    Nodeid      Votes Name\n         \
          1          1 n1 (local)\n         2          1 n2\n         3          1 n3\n"
     );

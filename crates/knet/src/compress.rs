@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+#[cfg(feature = "all-algorithms")]
 use crate::MESSAGE_LEN_MAX;
 
 /// Models by the number in the packet; from `lzo2` on, only zstd is supported.
@@ -10,6 +11,7 @@ const MODELS: [&str; 8] = [
 ];
 
 /// Largest zstd window accepted; a sender that knows the message's length needs no larger one.
+#[cfg(feature = "all-algorithms")]
 const ZSTD_WINDOW_MAX: u64 = 128 << 10;
 
 /// Returns corosync's name of a compression model, `knet_compression_model`.
@@ -20,12 +22,14 @@ pub fn model(number: u8) -> &'static str {
         .unwrap_or("unknown")
 }
 
-/// Returns true if messages compressed with the model `name` can be read.
+/// Returns true if messages compressed with the model `name` can be read. Without the feature `all-algorithms`, only `none` can.
 pub fn is_supported(name: &str) -> bool {
-    ["none", "zlib", "lz4", "lz4hc", "zstd"].contains(&name)
+    name == "none"
+        || cfg!(feature = "all-algorithms") && ["zlib", "lz4", "lz4hc", "zstd"].contains(&name)
 }
 
 /// Expands a message to at most [`MESSAGE_LEN_MAX`] bytes; `None` if it is longer or damaged, or the model isn't supported.
+#[cfg(feature = "all-algorithms")]
 pub(crate) fn expand(number: u8, bytes: &[u8]) -> Option<Vec<u8>> {
     match number {
         1 => miniz_oxide::inflate::decompress_to_vec_zlib_with_limit(bytes, MESSAGE_LEN_MAX).ok(),
@@ -39,6 +43,13 @@ pub(crate) fn expand(number: u8, bytes: &[u8]) -> Option<Vec<u8>> {
     }
 }
 
+/// No model is supported in this build, so the message is dropped and reported.
+#[cfg(not(feature = "all-algorithms"))]
+pub(crate) fn expand(_: u8, _: &[u8]) -> Option<Vec<u8>> {
+    None
+}
+
+#[cfg(feature = "all-algorithms")]
 fn into(expand: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<Vec<u8>> {
     let mut message = alloc::vec![0; MESSAGE_LEN_MAX];
     let len = expand(&mut message)?;
@@ -47,6 +58,7 @@ fn into(expand: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<Vec<u8>> {
 }
 
 #[cfg(test)]
+#[cfg(feature = "all-algorithms")]
 mod tests {
     use super::*;
 

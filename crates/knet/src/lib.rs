@@ -101,7 +101,9 @@ mod seen;
 mod stats;
 
 pub use config::{Config, ConfigError, LinkOptions, LinkTiming, Mode, NODES_MAX, PORT};
-pub use crypto::{Cipher, Credentials, Hash, Key, Opener, Slots, Suite};
+#[cfg(feature = "all-algorithms")]
+pub use crypto::Opener;
+pub use crypto::{Cipher, Credentials, Hash, Key, Slots, Suite};
 pub use event::{Cause, DropReason, Event, Input, Output, Rejected, Rekey};
 pub use inbox::{Inbox, Received};
 pub use knet::{Knet, MESSAGE_LEN_MAX};

@@ -5,9 +5,9 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 
 use ringwright_totem::ring::timing::Timing;
-use ringwright_totem::{Instant, NET_MTU_DEFAULT, NodeId, quorum};
+use ringwright_totem::{NET_MTU_DEFAULT, NodeId, quorum};
 
-use crate::manager::{self, Manager};
+use crate::manager;
 
 /// An entry of the nodelist.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -215,11 +215,6 @@ impl Config {
     pub fn name_of(&self, id: NodeId) -> String {
         let entry = self.nodes.iter().find(|node| node.id == id);
         entry.map_or_else(|| id.to_string(), NodeEntry::cib_name)
-    }
-
-    pub(crate) fn manager(&self, now: Instant) -> Option<Manager> {
-        let settings = self.resources.clone()?;
-        Some(Manager::new(settings, self.me, self, &self.timing, now))
     }
 
     pub(crate) fn totem(&self) -> ringwright_totem::Config {

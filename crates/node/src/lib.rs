@@ -11,18 +11,20 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-#[cfg(not(feature = "resources"))]
-#[doc(hidden)]
-pub mod absent;
 mod cmap;
 mod config;
 mod io;
 mod member;
 mod node;
+mod resources;
 
+/// The types of the resource manager that [`Input`], [`Output`] and [`Config`] mention. In this build they have no values.
 #[cfg(not(feature = "resources"))]
 #[doc(hidden)]
-pub use absent as manager;
+pub mod manager {
+    pub use crate::resources::{NoManager as Input, NoManager as Output, NoManager as Settings};
+}
+
 pub use cmap::Cmap;
 pub use config::{Config, NodeEntry};
 pub use io::{Input, Output};

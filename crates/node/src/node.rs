@@ -3,19 +3,16 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
+use core::ops::ControlFlow::{Break, Continue};
 
 use ringwright_totem as totem;
-use ringwright_totem::group::JoinError;
 use ringwright_totem::ring::{Cause, Configuration};
-use ringwright_totem::{
-    ConfigError, Engine, Event, Instant, NodeId, Rejected, RingId, Stable, Target,
-};
+use ringwright_totem::{ConfigError, Engine, Event, Instant, NodeId, Rejected, RingId, Stable};
 
-use crate::GroupName;
 use crate::config::{Config, NodeEntry};
 use crate::io::{Input, Output};
-use crate::manager::{self, Manager};
 use crate::member::{Member, MemberState};
+use crate::resources::{ResourceManager, Resources};
 
 /// A cluster node without clock or socket.
 #[derive(Debug)]
@@ -27,9 +24,8 @@ pub struct Node {
     engine: Engine,
     members: BTreeMap<NodeId, Member>,
     quorate: bool,
-    manager: Option<Manager>,
-    /// True if the ring knows that the manager has services.
-    has_services: bool,
+    /// The resource manager, if the configuration asks for one.
+    resources: Option<Resources>,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -50,25 +46,19 @@ impl Node {
     ) -> Result<Self, ConfigError> {
         let engine = Engine::new(config.totem(), stable, seed, now)?;
         let quorate = config.quorum().is_none() && !config.is_quorum_told;
-        let manager = config.manager(now);
+        let resources = Resources::start(&config, now);
         let mut node = Self {
             config,
             former: Vec::new(),
             engine,
             members: BTreeMap::new(),
             quorate,
-            manager,
-            has_services: false,
+            resources,
             outputs: VecDeque::new(),
         };
         node.take_outputs(now);
-        if let Some(manager) = &node.manager {
-            let (pid, group) = manager.process();
-            node.engine.prioritise(pid, group.clone());
-            let join = totem::Input::JoinGroup { pid, group };
-            node.engine
-                .handle_input(now, join)
-                .expect("an empty queue has room for a join");
+        if let Some(resources) = &node.resources {
+            resources.join_group(now, &mut node.engine);
             node.take_outputs(now);
         }
         Ok(node)
@@ -89,55 +79,40 @@ impl Node {
             };
         }
         let result = self.feed(now, input);
-        self.pass_visits(now);
+        if let Some(resources) = &mut self.resources {
+            resources.after_input(now, &mut self.engine);
+        }
         self.take_outputs(now);
         self.finish_leaving(now);
         result
     }
 
     fn feed(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
+        let intercepted = match &mut self.resources {
+            Some(resources) => resources.intercept(now, input, &self.engine, &self.config),
+            None => Continue(input),
+        };
+        let input = match intercepted {
+            Continue(input) => input,
+            Break(result) => return result,
+        };
         let input = match input {
+            // A manager would have taken this input.
             Input::Resource(input) => {
-                self.manage(now, input);
+                let answer = Resources::refuse(input).map(Box::new);
+                self.outputs.extend(answer.map(Output::Resource));
                 return Ok(());
             }
-            Input::Leave => match &mut self.manager {
-                Some(manager) => {
-                    manager.leave(now);
-                    return Ok(());
-                }
-                None => totem::Input::Leave,
-            },
-            Input::Datagram(datagram) => {
-                let (manager, ring) = (self.manager.as_mut(), self.engine.ring());
-                if manager.is_some_and(|manager| manager.on_datagram(now, &datagram, ring)) {
-                    return Ok(());
-                }
-                totem::Input::Datagram(datagram)
-            }
+            Input::Leave => totem::Input::Leave,
+            Input::Datagram(datagram) => totem::Input::Datagram(datagram),
             Input::LinkHint(sign) => totem::Input::LinkHint(sign),
             Input::Reserved(seq) => totem::Input::Reserved(seq),
             Input::Followed(applies) => totem::Input::Need {
                 cause: Cause::Program,
                 applies,
             },
-            Input::Timeout => {
-                // Votes may change without an event.
-                self.pass_votes();
-                if let Some(manager) = &mut self.manager {
-                    manager.handle_timeout(now);
-                }
-                totem::Input::Timeout
-            }
-            Input::JoinGroup { pid, group } if self.is_manager_process(pid, &group) => {
-                return Err(Rejected::Join(JoinError::AlreadyIn));
-            }
+            Input::Timeout => totem::Input::Timeout,
             Input::JoinGroup { pid, group } => totem::Input::JoinGroup { pid, group },
-            Input::LeaveGroup { pid, group, .. } | Input::Multicast { pid, group, .. }
-                if self.is_manager_process(pid, &group) =>
-            {
-                return Err(Rejected::NotInGroup);
-            }
             Input::LeaveGroup { pid, group, died } => totem::Input::LeaveGroup { pid, group, died },
             Input::Multicast {
                 pid,
@@ -178,31 +153,17 @@ impl Node {
     fn reconfigure(&mut self, now: Instant, config: Config) -> Result<(), Rejected> {
         let read = totem::Input::Reconfigure(Box::new(config.totem()));
         self.engine.handle_input(now, read)?;
-        let resources = self.config.resources().cloned();
-        if let (Some(manager), Some(settings)) = (&mut self.manager, &resources) {
-            manager.reconfigure(settings, &config, config.timing());
+        let settings = self.config.resources().cloned();
+        if let (Some(resources), Some(settings)) = (&mut self.resources, &settings) {
+            resources.reconfigure(settings, &config);
         }
-        let before = core::mem::replace(&mut self.config, config.with_resources(resources));
+        let before = core::mem::replace(&mut self.config, config.with_resources(settings));
         self.pass_votes();
         self.former.extend_from_slice(before.nodes());
         let listed = self.config.nodes();
         self.former
             .retain(|old| listed.iter().all(|node| node.id != old.id));
         Ok(())
-    }
-
-    /// Returns true for the resource manager's own process in its group.
-    fn is_manager_process(&self, pid: u32, group: &GroupName) -> bool {
-        let manager = self.manager.as_ref();
-        manager.is_some_and(|manager| manager.is_process(pid, group))
-    }
-
-    fn manage(&mut self, now: Instant, input: manager::Input) {
-        if let Some(manager) = &mut self.manager {
-            manager.handle_input(now, input);
-        } else if let Some(answer) = input.unmanaged() {
-            self.outputs.push_back(Output::Resource(Box::new(answer)));
-        }
     }
 
     /// Returns the next output to carry out, oldest first.
@@ -217,7 +178,7 @@ impl Node {
         if self.engine.has_left() {
             return None;
         }
-        let manager = self.manager.as_ref().and_then(Manager::poll_timeout);
+        let manager = self.resources.as_ref().and_then(Resources::poll_timeout);
         [self.engine.poll_timeout(), manager]
             .into_iter()
             .flatten()
@@ -246,8 +207,8 @@ impl Node {
     /// The resource manager, if there is one.
     #[cfg(feature = "resources")]
     #[must_use]
-    pub fn manager(&self) -> Option<&Manager> {
-        self.manager.as_ref()
+    pub fn manager(&self) -> Option<&crate::manager::Manager> {
+        self.resources.as_ref().map(Resources::manager)
     }
 
     /// All current and former members.
@@ -268,26 +229,19 @@ impl Node {
         self.engine.ring().ring_id()
     }
 
-    fn pass_visits(&mut self, now: Instant) {
-        let ring = self.engine.ring();
-        if let Some(manager) = &mut self.manager {
-            manager.note_last_heard(|node| ring.last_heard(node));
-            manager.on_visits(now, ring);
-            self.engine.limit_queueing(manager.queueing_max());
-        }
-    }
-
     fn pass_votes(&mut self) {
-        let votes = self.engine.quorum().zip(self.config.quorum());
-        if let (Some(manager), Some((quorum, options))) = (&mut self.manager, votes) {
-            manager.on_votes(quorum.needs_majority_of(&options.nodes));
+        if let Some(resources) = &mut self.resources {
+            resources.update_votes(&self.engine, &self.config);
         }
     }
 
     /// Leaves the ring once the manager allows it.
     fn finish_leaving(&mut self, now: Instant) {
-        if let Some(manager) = self.manager.as_mut().filter(|it| it.can_leave()) {
-            manager.finish_leaving();
+        if self
+            .resources
+            .as_mut()
+            .is_some_and(Resources::finish_leaving)
+        {
             // Repeated calls have no effect.
             let _ = self.engine.handle_input(now, totem::Input::Leave);
             self.take_outputs(now);
@@ -301,81 +255,23 @@ impl Node {
                 if let totem::Output::Event(event) = &output {
                     self.observe(event);
                 }
-                if self.notify_manager(now, &output) {
+                let Some(resources) = &mut self.resources else {
+                    self.outputs.push_back(output.into());
                     continue;
+                };
+                if !resources.notify(now, &output, &self.config) {
+                    self.outputs.push_back(output.into());
+                    resources.take_outputs(&mut self.outputs);
                 }
-                self.outputs.push_back(output.into());
-                self.take_manager_outputs();
             }
-            self.take_manager_outputs();
-            if !(self.announce_services(now) | self.send_for_manager(now)) {
+            let Some(resources) = &mut self.resources else {
+                return;
+            };
+            resources.take_outputs(&mut self.outputs);
+            if !resources.feed_ring(now, &mut self.engine) {
                 return;
             }
         }
-    }
-
-    /// Passes an output to the manager. Returns true if it is for the manager only.
-    fn notify_manager(&mut self, now: Instant, output: &totem::Output) -> bool {
-        let Some(manager) = &mut self.manager else {
-            return false;
-        };
-        match output {
-            totem::Output::Event(Event::Regular(configuration)) => {
-                manager.on_ring(now, configuration);
-                if self.config.quorum().is_none() {
-                    manager.on_quorum(now, true);
-                }
-            }
-            totem::Output::Event(Event::Synchronised(_)) => manager.on_synchronised(now),
-            totem::Output::Event(Event::Quorum { quorate, .. }) => manager.on_quorum(now, *quorate),
-            totem::Output::Group(event) => return manager.on_group(now, event),
-            _ => {}
-        }
-        false
-    }
-
-    fn take_manager_outputs(&mut self) {
-        while let Some(output) = self.manager.as_mut().and_then(Manager::poll_output) {
-            self.outputs.push_back(Output::Resource(Box::new(output)));
-        }
-        while let Some((node, bytes)) = self.manager.as_mut().and_then(Manager::poll_datagram) {
-            let to = Target::Node(node);
-            self.outputs.push_back(Output::Transmit { to, bytes });
-        }
-    }
-
-    /// Tells the ring whether the manager has services. Returns true if that has changed.
-    fn announce_services(&mut self, now: Instant) -> bool {
-        let applies = self.manager.as_ref().is_some_and(Manager::has_services);
-        if core::mem::replace(&mut self.has_services, applies) == applies {
-            return false;
-        }
-        let cause = Cause::Services;
-        let need = totem::Input::Need { cause, applies };
-        self.engine.handle_input(now, need).is_ok()
-    }
-
-    /// Sends the manager's messages while the ring has room. Returns true if any were taken.
-    fn send_for_manager(&mut self, now: Instant) -> bool {
-        let mut sent = false;
-        while let Some(manager) = &mut self.manager
-            && let Some(payload) = manager.next_message()
-        {
-            let (pid, group) = manager.process();
-            let multicast = totem::Input::Multicast {
-                pid,
-                group,
-                payload,
-            };
-            match self.engine.handle_input(now, multicast) {
-                // There is room again after the next delivery.
-                Err(Rejected::QueueFull { .. }) => break,
-                // The node is leaving, and the message is no longer needed.
-                Ok(()) | Err(_) => manager.message_taken(),
-            }
-            sent = true;
-        }
-        sent
     }
 
     fn observe(&mut self, event: &Event) {

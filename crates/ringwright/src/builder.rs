@@ -22,7 +22,7 @@ use crate::directory::{Directory, Keys};
 use crate::knet::Bound;
 use crate::replica::OpenError;
 use crate::secret::Secret;
-use crate::{Driver, FileStore, MemoryStore, Node, StartError, host};
+use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
 /// A node whose own name takes longer than this to resolve listens on all addresses.
 const RESOLVE_TIME: Duration = Duration::from_secs(1);
@@ -192,8 +192,12 @@ impl Builder {
     /// # Panics
     /// Outside a tokio runtime.
     pub async fn start(self) -> Result<Node, BuildError> {
+        self.launch_boxed().await
+    }
+
+    fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
-        Box::pin(self.launch()).instrument(span).await
+        Box::pin(self.launch().instrument(span))
     }
 
     async fn launch(self) -> Result<Node, BuildError> {

@@ -2,6 +2,7 @@
 
 mod outputs;
 mod requests;
+mod start;
 mod storing;
 
 use std::collections::VecDeque;
@@ -13,9 +14,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_node::{
-    Config, ConfigError, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
+    Config, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
-use tokio::sync::{Mutex, watch};
+use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
@@ -23,12 +24,13 @@ use tracing::{debug, error, info, warn};
 use crate::alarm::Alarm;
 use crate::clock::Clock;
 use crate::feed::Feed;
-use crate::journal::{HostEvent, Journal, Start};
 use crate::log::Log;
-use crate::request::{Control, Inbox, Listener, SessionRequest, Topic, Until, channels};
-use crate::resources::{self, Resources};
+use crate::optional::{HostEvent, Recorder, ResourceRunner};
+use crate::request::{Control, Inbox, Listener, SessionRequest, Topic, Until};
 use crate::sessions::{Dropped, Sessions};
-use crate::{Batch, Counters, Ended, Executor, NoExecutor, Node, Socket, Store, Transport, host};
+use crate::store::SharedStore;
+use crate::{Batch, Counters, Ended, Socket, Transport};
+pub use start::StartError;
 use storing::StableSaver;
 
 /// First and last pause between attempts to bind; the pause doubles each time.
@@ -37,28 +39,8 @@ const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration:
 /// Maximum number of consecutive batches of datagrams before requests and other tasks get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
-/// Why a node was not started.
-#[derive(Debug)]
-pub enum StartError {
-    /// The configuration is inconsistent.
-    Config(ConfigError),
-    /// The stored state cannot be read.
-    Store(io::Error),
-}
-
-impl std::fmt::Display for StartError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Config(error) => error.fmt(f),
-            Self::Store(error) => write!(f, "the stored state cannot be read: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
-
 /// The event loop around a node. See [`Driver::start`].
-pub struct Driver<T: Transport, S, E = NoExecutor> {
+pub struct Driver<T: Transport> {
     clock: Clock,
     seed: u64,
     /// Initial configuration; `None` once the node has started, as it then keeps its own.
@@ -89,7 +71,7 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     /// Number of consecutive batches that couldn't all be sent.
     failed_sends: u32,
     /// Shared by the two savers, which run beside the loop.
-    store: Arc<Mutex<S>>,
+    store: Arc<SharedStore>,
     saver: StableSaver,
     log: Log,
     /// Control requests received while the ring's state could not be stored.
@@ -107,12 +89,14 @@ pub struct Driver<T: Transport, S, E = NoExecutor> {
     /// Conditions that handles are waiting for.
     conditions: Vec<Until>,
     feed: Feed,
-    resources: Resources<E>,
+    /// `None` for a node that runs no resources.
+    resources: Option<Box<dyn ResourceRunner>>,
     /// The next step to a new key, which must still be announced to the members.
     rekey_next: Option<u32>,
     /// Why the node is leaving, unless a handle requested it.
     reason: Option<Ended>,
-    journal: Option<Journal>,
+    /// `None` if nothing is recorded, or the recording has failed.
+    journal: Option<Box<dyn Recorder>>,
 }
 
 /// Reason the loop woke up.
@@ -127,149 +111,7 @@ enum Wakeup {
     Time,
 }
 
-impl<T: Transport, S: Store> Driver<T, S> {
-    /// Starts a node that runs no resources, on tokio's current runtime.
-    ///
-    /// See [`Driver::start_with`]; the configuration's `resources` are ignored.
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    pub fn start(
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: S,
-        address: watch::Receiver<bool>,
-    ) -> Result<Node, StartError> {
-        let config = config.with_resources(None);
-        Driver::start_with(config, seed, transport, store, address, NoExecutor)
-    }
-
-    /// Like [`Driver::start`], but the node votes on leaders and shards from the start, and not only once its program asks for one.
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    pub fn start_leading(
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: S,
-        address: watch::Receiver<bool>,
-    ) -> Result<Node, StartError> {
-        let node = Self::start(config, seed, transport, store, address)?;
-        let voter = node.clone();
-        host::spawn(async move {
-            if let Err(error) = voter.cluster().await {
-                error!("this node can't vote on leaders: {error}");
-            }
-        });
-        Ok(node)
-    }
-}
-
-impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
-    /// Starts a node on tokio's current runtime. If its configuration has `resources`, it gets a resource manager whose actions
-    /// `executor` carries out, and their stored configuration is loaded here.
-    ///
-    /// `address` reports whether the node's own address is on this machine. The node starts when the address first appears; any
-    /// earlier, it would form a ring alone. The socket is closed when the address disappears and bound again when it returns;
-    /// meanwhile the node keeps running and keeps its queued messages. If nothing monitors the address, pass
-    /// `watch::channel(true).1`: binding is then retried every second until it succeeds.
-    ///
-    /// `seed` is the node's only source of randomness.
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    pub fn start_with(
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: S,
-        address: watch::Receiver<bool>,
-        executor: E,
-    ) -> Result<Node, StartError> {
-        Self::start_recorded(config, seed, transport, store, address, executor, None)
-    }
-
-    /// Like [`Driver::start_with`], but also records the node's inputs in a journal, if there is one.
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    pub fn start_recorded(
-        config: Config,
-        seed: u64,
-        transport: T,
-        mut store: S,
-        address: watch::Receiver<bool>,
-        executor: E,
-        journal: Option<Journal>,
-    ) -> Result<Node, StartError> {
-        let stable = store.load().map_err(StartError::Store)?;
-        let config = resources::load(config, &mut store).map_err(StartError::Store)?;
-        let config = config.with_reservation(true);
-        // Report configuration errors now, not when the address appears.
-        Core::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
-        let me = config.me();
-        let (outbox, inbox) = channels();
-        let feed = Feed::new();
-        let resources = Resources::new(executor);
-        let (ended_tx, ended) = watch::channel(None);
-        let clock = Clock::start();
-        let handle = Node {
-            me,
-            clock,
-            outbox,
-            feed: feed.source(),
-            cluster: Arc::default(),
-            ties: Arc::default(),
-            span: tracing::Span::current(),
-            directory: store.directory().map(Into::into),
-            ended,
-        };
-        let driver = Self {
-            clock,
-            seed,
-            config: Some(config),
-            stable,
-            node: None,
-            alarm: transport.alarm(),
-            transport,
-            socket: None,
-            bind_at: None,
-            bind_pause: Duration::ZERO,
-            batch: Batch::new(),
-            consecutive_batches: 0,
-            outgoing: Vec::new(),
-            listeners: Vec::new(),
-            address,
-            is_address_watched: true,
-            counters: Counters::default(),
-            unsent_logged: None,
-            failed_sends: 0,
-            store: Arc::new(Mutex::new(store)),
-            saver: StableSaver::default(),
-            log: Log::default(),
-            delayed: Vec::new(),
-            inbox,
-            has_handles: true,
-            leaving: false,
-            held: VecDeque::new(),
-            taken: Vec::new(),
-            sessions: Sessions::new(me),
-            conditions: Vec::new(),
-            feed,
-            resources,
-            rekey_next: None,
-            reason: None,
-            journal,
-        };
-        host::spawn(async move {
-            let ended = driver.run().await;
-            ended_tx.send_replace(Some(ended));
-        });
-        Ok(handle)
-    }
-
+impl<T: Transport> Driver<T> {
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
         self.sessions.flush();
@@ -321,7 +163,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
             seq = self.saver.reserved(&self.store) => Wakeup::Reserved(seq),
-            answer = self.resources.next(&self.store) => Wakeup::Resources(answer),
+            answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = self.alarm.until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
@@ -428,12 +270,7 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         if let Some(config) = self.config.take() {
             let now = self.clock.now();
             if let Some(journal) = &mut self.journal {
-                let start = Start {
-                    config: config.clone(),
-                    stable: self.stable,
-                    seed: self.seed,
-                };
-                journal.start(now, &start);
+                journal.start(now, &config, self.stable, self.seed);
             }
             let node = Core::new(config, self.stable, self.seed, now);
             self.node = Some(node.map_err(Ended::Config)?);
@@ -524,6 +361,16 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
 async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Result<()> {
     match socket {
         Some(socket) => socket.receive(batch).await,
+        None => pending().await,
+    }
+}
+
+async fn resource_input(
+    resources: &mut Option<Box<dyn ResourceRunner>>,
+    store: &SharedStore,
+) -> manager::Input {
+    match resources {
+        Some(resources) => resources.next(store).await,
         None => pending().await,
     }
 }

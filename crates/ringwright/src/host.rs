@@ -1,7 +1,7 @@
 //! Lets a simulation stand in for the machine: its network, disk, clock, randomness and processor.
 //!
 //! Everything else in this crate is the same code in production and in a simulation. A simulation gives each machine a runtime of its
-//! own, as turmoil does, and calls [`install`] on it. `ringwright-sims` does that; programs rarely need this module.
+//! own, as turmoil does, and calls [`install`] on it. `ringwright-turmoil` does that; programs rarely need this module.
 
 use std::cell::RefCell;
 use std::fmt::Debug;
@@ -16,7 +16,10 @@ use std::task::{Context, Poll, ready};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::runtime::{Handle, Id};
+use tokio::task::JoinHandle;
 use tracing::Instrument;
+
+use crate::BoxFuture;
 
 /// Number of bytes that are read of the datagram that a report quotes.
 pub const QUOTED_LEN: usize = 16;
@@ -175,9 +178,24 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
     .await
 }
 
-/// Spawns a task of this process, within the current span.
-pub(crate) fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(in_process(task).in_current_span());
+/// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
+///
+/// On a real machine there is no other difference. On a host of `ringwright-turmoil`, the task also stops while its process is paused,
+/// and its panic fails the test. A task from `tokio::spawn` would keep running, and tokio would only print its panic.
+///
+/// ```
+/// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
+/// let task = ringwright::spawn(async { 6 * 7 });
+/// assert_eq!(task.await.unwrap(), 42);
+/// # });
+/// ```
+///
+/// # Panics
+/// Panics outside a tokio runtime.
+pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+    // With a box, tokio's machinery for tasks is compiled once for each type of result, not once for each task.
+    let task: BoxFuture<'static, T> = Box::pin(task);
+    tokio::spawn(in_process(task).in_current_span())
 }
 
 /// Runs calls that wait for the disk, without blocking the runtime's other tasks.

@@ -38,22 +38,30 @@
 //!   and [`Network`] is the one configured in a corosync.conf.
 //! - [`Store`]: state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - A channel of `bool` reports whether the node's address is on this machine: see [`Driver::start`].
-//! - [`journal`]: records a node's inputs in files; with the feature `replay`, also replays them.
-//! - [`private_files`]: files that no other user can read or replace.
-//! - [`host`]: lets a simulation stand in for the machine.
-//! - [`from_conf`]: configures all of this from a corosync.conf.
+//! - `from_conf`: configures all of this from a corosync.conf.
 //!
-//! With the feature `resources`, nodes run Pacemaker's resources together: `Executor`, `Node::change`.
+//! # Features
+//! None is needed for the calls above, and none is on by default.
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `corosync-conf` | the module `from_conf`, and the ciphers, hashes and compression models that a corosync.conf may ask for |
+//! | `resources` | Pacemaker's scheduler and the resource manager: `Executor`, `Driver::start_with`, `Node::change` |
+//! | `journal` | the daemon's record of a node's inputs; internal, and includes `resources` |
+//!
+//! # Testing
+//! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
 //!
 //! All time comes from tokio, so the loop also runs under a paused or simulated clock; a transport for a real network may provide
-//! a better [`Alarm`].
+//! a better timer.
 #![cfg_attr(
     not(feature = "resources"),
-    expect(dead_code, reason = "parts of the loop are only for resources")
+    allow(
+        dead_code,
+        reason = "the event loop is the same in all builds, and some of it is only for resources"
+    )
 )]
 
-#[cfg(not(feature = "resources"))]
-mod absent;
 mod address;
 mod alarm;
 mod builder;
@@ -64,15 +72,18 @@ mod driver;
 mod ended;
 mod feed;
 mod files;
+#[cfg(feature = "corosync-conf")]
 pub mod from_conf;
 #[doc(hidden)]
 pub mod host;
+#[cfg(feature = "journal")]
 #[doc(hidden)]
 pub mod journal;
 mod knet;
 mod log;
 mod network;
 mod node;
+mod optional;
 #[doc(hidden)]
 pub mod private_files;
 mod repeats;
@@ -88,10 +99,6 @@ mod statistics;
 mod store;
 mod udp;
 
-#[cfg(not(feature = "resources"))]
-pub use absent::NoExecutor;
-#[cfg(not(feature = "resources"))]
-use absent::{self as resources, Executor};
 pub use address::Address;
 #[doc(hidden)]
 pub use alarm::Alarm;
@@ -101,6 +108,7 @@ pub use cluster::{Assigning, Assignment, ClusterError, Leader, Leadership, Membe
 pub use driver::{Driver, StartError};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
+pub use host::spawn;
 pub use knet::{Knet, KnetSocket};
 pub use network::{Network, NetworkSocket};
 pub use node::{Node, Refused};
@@ -122,10 +130,22 @@ pub use statistics::{KnetStatistics, Statistics, Times};
 pub use store::{FileStore, MemoryStore, Store};
 pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
+/// A future behind a pointer.
+///
+/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function isn't generic. So the functions behind
+/// the public API that do much work return this type instead. They are then compiled once, here, and not again after each edit to the
+/// program that calls them.
+type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
 /// The examples of the README are tests.
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// The example of the project's README is a test.
+#[cfg(doctest)]
+#[doc = include_str!("../../../README.md")]
+struct ProjectReadme;
 
 /// The examples of the book are tests.
 #[cfg(doctest)]

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 use ringwright_node::group::Process;
+#[cfg(feature = "resources")]
 use ringwright_node::manager::ChangeError;
 use ringwright_node::{
     Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
@@ -21,6 +22,7 @@ use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
 
 /// Why a node refuses a request.
 #[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Refused {
     /// The node has not started yet: it is waiting for its address to be on this machine.
     #[error("the node has not started: its address is not on this machine yet")]
@@ -37,7 +39,8 @@ pub enum Refused {
     /// The node is from a [`Builder`], so its cluster agrees on its configuration: see [`Node::add_peer`].
     #[error("the cluster agrees on this node's configuration: use `add_peer` and `remove_peer`")]
     Built,
-    /// The change failed.
+    /// A change of the resource configuration failed.
+    #[cfg(feature = "resources")]
     #[error("{0}")]
     Change(ChangeError),
     /// The node has ended.

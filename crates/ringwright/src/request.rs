@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ringwright_node::group::Part;
+#[cfg(feature = "resources")]
 use ringwright_node::manager::{Change, ChangeError, CibVersion};
 use ringwright_node::{Config, Input, Node, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
@@ -61,6 +62,7 @@ pub(crate) type Query = Box<dyn FnOnce(Option<&Node>) + Send>;
 pub(crate) type Until = Box<dyn FnMut(&Node) -> bool + Send>;
 
 /// Receives the result of a change.
+#[cfg(feature = "resources")]
 pub(crate) type ChangeReply = oneshot::Sender<Option<Result<CibVersion, ChangeError>>>;
 
 /// Control requests, answered at once; changes are answered once stored everywhere.
@@ -74,6 +76,7 @@ pub(crate) enum Control {
     /// Applies a new configuration after corosync.conf was reloaded.
     Reconfigure(Box<Config>, oneshot::Sender<Result<(), Refused>>),
     /// Changes the shared configuration; `None` before the node has started.
+    #[cfg(feature = "resources")]
     Change(Change, ChangeReply),
     /// Returns the number of datagrams dropped or not sent.
     Counters(oneshot::Sender<Counters>),

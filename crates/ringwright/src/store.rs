@@ -13,10 +13,11 @@ use std::time::Duration;
 pub use file::FileStore;
 pub use memory::MemoryStore;
 use ringwright_node::Stable;
+#[cfg(feature = "resources")]
 use ringwright_node::manager::StoredCib;
+use tokio::sync::Mutex;
 
-#[cfg(not(feature = "resources"))]
-use crate::absent::base;
+use crate::BoxFuture;
 
 /// First and last pause between attempts to store; the pause doubles each time.
 pub(crate) const STORE_PAUSES: (Duration, Duration) =
@@ -39,6 +40,7 @@ pub trait Store: Send + 'static {
     }
 
     /// Returns the last saved resource configuration; `None` on the first start, or if no saved one is readable.
+    #[cfg(feature = "resources")]
     fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
         Ok(None)
     }
@@ -48,11 +50,36 @@ pub trait Store: Send + 'static {
     ///
     /// The node keeps running meanwhile. Configurations are saved one at a time, and saving is retried after an error. A change
     /// is only acknowledged once it is saved.
+    #[cfg(feature = "resources")]
     fn save_base(
         &mut self,
         base: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
         let _ = base;
         std::future::ready(Ok(()))
+    }
+}
+
+/// A node's store, shared by the two savers that run beside the event loop.
+pub(crate) type SharedStore = Mutex<Box<dyn DynStore>>;
+
+/// The part of [`Store`] that a running node needs, as a trait object.
+pub(crate) trait DynStore: Send {
+    /// See [`Store::save`].
+    fn save_stable(&mut self, stable: Stable) -> BoxFuture<'_, io::Result<()>>;
+
+    /// See [`Store::save_base`].
+    #[cfg(feature = "resources")]
+    fn save_cib(&mut self, base: StoredCib) -> BoxFuture<'static, io::Result<()>>;
+}
+
+impl<S: Store> DynStore for S {
+    fn save_stable(&mut self, stable: Stable) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(self.save(stable))
+    }
+
+    #[cfg(feature = "resources")]
+    fn save_cib(&mut self, base: StoredCib) -> BoxFuture<'static, io::Result<()>> {
+        Box::pin(self.save_base(base))
     }
 }

@@ -1,12 +1,13 @@
 //! Runs three instances of the chat example, as a user would.
 
-use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
+
+use crate::common::loopback;
 
 /// Maximum duration of the test.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -35,8 +36,7 @@ async fn until(lines: &mut Lines<BufReader<ChildStdout>>, wanted: &str) {
 #[tokio::test]
 async fn all_participants_see_the_same_order() {
     let test = async {
-        let [low, high, ..] = std::process::id().to_le_bytes();
-        let peers = [201, 202, 203].map(|node| Ipv4Addr::new(127, high, low, node).to_string());
+        let peers = [201, 202, 203].map(|node| loopback(1024 + node).to_string());
         let peers = peers.join(",");
         let mut chats = [1, 2, 3].map(|me| start(me, &peers));
         for (_, lines) in &mut chats {

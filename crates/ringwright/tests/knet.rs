@@ -1,12 +1,10 @@
 //! Nodes in one process that are connected by knet, over real UDP.
 
-mod common;
-
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use common::{TIME_LIMIT, group, in_ring_of, members, messages};
+use crate::common::{TIME_LIMIT, group, in_ring_of, loopback, members, messages};
 use ringwright::{Driver, Knet, MemoryStore, Node, NodeId};
 use ringwright_knet::{Config as Links, Credentials, Key, Suite};
 use ringwright_node::Config;
@@ -16,8 +14,7 @@ use tokio::time::timeout;
 
 /// The address of a node on a link, which no other test or concurrent run uses.
 fn address(test: u8, node: u8, link: u8) -> SocketAddr {
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let ip = Ipv4Addr::new(127, high, low, test * 50 + link * 10 + node);
+    let ip = loopback(512 + u16::from(test * 50 + link * 10 + node));
     SocketAddr::new(ip.into(), 5405 + u16::from(link))
 }
 

@@ -1,6 +1,5 @@
 //! Runs three instances of the leader example, as a user would.
 
-use std::net::Ipv4Addr;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -8,6 +7,8 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
+
+use crate::common::loopback;
 
 /// Maximum duration of the test.
 const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -61,9 +62,7 @@ impl Cluster {
 
 #[tokio::test]
 async fn another_node_takes_over_the_leadership() {
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let addresses =
-        [1, 2, 3].map(|node| format!("{}:740{node}", Ipv4Addr::new(127, high, low, 101)));
+    let addresses = [1, 2, 3].map(|node| format!("{}:740{node}", loopback(1280)));
     let (sender, lines) = mpsc::unbounded_channel();
     let mut cluster = Cluster {
         peers: addresses.join(","),

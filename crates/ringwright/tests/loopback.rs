@@ -1,13 +1,13 @@
 //! Nodes in one process, over real UDP.
 
-mod common;
-
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use crate::common::{
+    Cluster, Deafened, Disk, Flaky, TIME_LIMIT, group, in_ring_of, members, messages,
+};
 use bytes::Bytes;
-use common::{Cluster, Deafened, Disk, Flaky, TIME_LIMIT, group, in_ring_of, members, messages};
 use ringwright::{
     Batch, Counters, Driver, Ended, MemoryStore, Node, NodeEvent, Refused, SendError, SessionEnded,
     Socket, Transport,

@@ -1,6 +1,6 @@
 //! Replicas on three nodes of this process.
 
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -8,6 +8,8 @@ use ringwright::replica::{ApplyError, OpenError};
 use ringwright::{Node, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
+
+use crate::common::loopback;
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -42,8 +44,7 @@ async fn start(me: u32, directory: &Path) -> (Node, Replica<List>) {
 
 /// Starts node `me` of three whose loopback addresses follow `base`.
 async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (Node, Replica<S>) {
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
+    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(base + id)));
     let node = Node::builder(me)
         .key([7; 32])
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
@@ -125,8 +126,7 @@ async fn a_returning_node_gets_a_state_longer_than_any_group_message() {
 
 #[tokio::test]
 async fn commands_fail_without_a_majority() {
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, 130 + id));
+    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(130 + id)));
     let peers = || (1..=3).map(|id| (u32::from(id), address(id)));
     let node = Node::builder(1)
         .key([7; 32])
@@ -188,8 +188,7 @@ async fn a_directory_serves_one_process_at_a_time() {
 
 /// Starts node `me` of two whose loopback addresses follow `base`.
 async fn one_of_two(base: u8, me: u32) -> Node {
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let address = |id: u8| IpAddr::V4(Ipv4Addr::new(127, high, low, base + id));
+    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(base + id)));
     let peers = (1..=2).map(|id| (u32::from(id), address(id)));
     let builder = Node::builder(me)
         .key([7; 32])

@@ -1,11 +1,9 @@
 //! Nodes over real UDP whose executors keep resources in memory.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use common::{Cluster, Disk, TIME_LIMIT};
+use crate::common::{Cluster, Disk, TIME_LIMIT};
 use ringwright::{Driver, Executor, MemoryStore, Node, Refused, Store};
 use ringwright_node::manager::{Change, ChangeError, Event, Settings};
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
@@ -127,7 +125,7 @@ async fn started(node: &Node, at: u32) {
 #[test]
 fn an_address_moves_from_a_dead_node() {
     // Each node has its own runtime, so that it can die like a process.
-    let (cluster, kernels) = (Cluster::of_test(11), Kernels::default());
+    let (cluster, kernels) = (Cluster::of_test(41), Kernels::default());
     let runtimes = [1, 2, 3].map(|_| Runtime::new().unwrap());
     let mut nodes = Vec::new();
     for (me, runtime) in (1..).zip(&runtimes) {
@@ -168,7 +166,7 @@ fn an_address_moves_from_a_dead_node() {
 
 #[tokio::test]
 async fn a_hanging_start_fails_over() {
-    let (cluster, kernels) = (Cluster::of_test(12), Kernels::default());
+    let (cluster, kernels) = (Cluster::of_test(42), Kernels::default());
     let nodes = [1, 2, 3].map(|me| {
         let agent = Agent {
             node: me,
@@ -210,7 +208,7 @@ async fn a_hanging_start_fails_over() {
 
 #[tokio::test]
 async fn a_change_needs_a_quorum() {
-    let (cluster, kernels) = (Cluster::of_test(13), Kernels::default());
+    let (cluster, kernels) = (Cluster::of_test(43), Kernels::default());
     let agent = |me| Agent {
         node: me,
         kernels: kernels.clone(),
@@ -239,7 +237,7 @@ async fn a_change_needs_a_quorum() {
 
 #[tokio::test]
 async fn a_full_disk_only_delays_the_acknowledgement() {
-    let (cluster, kernels) = (Cluster::of_test(14), Kernels::default());
+    let (cluster, kernels) = (Cluster::of_test(44), Kernels::default());
     let agent = |me| Agent {
         node: me,
         kernels: kernels.clone(),

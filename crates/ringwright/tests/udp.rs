@@ -1,12 +1,10 @@
 //! Sequences of datagrams over real sockets.
 
-mod common;
-
 use std::future::ready;
 use std::net::SocketAddr;
 
+use crate::common::{Cluster, TIME_LIMIT};
 use bytes::Bytes;
-use common::{Cluster, TIME_LIMIT};
 use ringwright::{Batch, Socket, Transport, UdpSocket};
 use ringwright_node::{NodeId, Target};
 use socket2::{Domain, Type};
@@ -33,7 +31,7 @@ fn messages(lens: &[usize]) -> Vec<(Target, Bytes)> {
 
 #[tokio::test]
 async fn each_node_receives_datagrams_in_order() {
-    let cluster = Cluster::of_test(1);
+    let cluster = Cluster::of_test(31);
     let mut sockets = Vec::new();
     for me in 1..=3 {
         sockets.push(cluster.udp(me).bind().await.unwrap());
@@ -57,7 +55,7 @@ async fn each_node_receives_datagrams_in_order() {
 
 #[tokio::test]
 async fn a_token_arrives_after_earlier_multicast_messages() {
-    let cluster = Cluster::of_test(2);
+    let cluster = Cluster::of_test(32);
     let mut sender = cluster.multicast(1).bind().await.unwrap();
     let mut receiver = cluster.multicast(2).bind().await.unwrap();
     let mut datagrams = messages(&[1400; 40]);
@@ -69,7 +67,7 @@ async fn a_token_arrives_after_earlier_multicast_messages() {
 
 #[tokio::test]
 async fn datagrams_from_unlisted_addresses_are_counted() {
-    let cluster = Cluster::of_test(3);
+    let cluster = Cluster::of_test(33);
     let mut listed = cluster.udp(1);
     listed.nodes.retain(|(id, _)| *id != NodeId(3));
     let mut one = listed.bind().await.unwrap();
@@ -83,7 +81,7 @@ async fn datagrams_from_unlisted_addresses_are_counted() {
 
 #[tokio::test]
 async fn an_old_error_report_does_not_keep_a_socket_busy() {
-    let cluster = Cluster::of_test(4);
+    let cluster = Cluster::of_test(34);
     let udp = cluster.multicast(1);
     let at = |node| SocketAddr::new(cluster.address(node), udp.port).into();
     // The kernel hands reports about its datagrams to the newest socket with its address.

@@ -3,48 +3,60 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::sans_io::NodeId;
+use ringwright::Node;
 use ringwright_board::{Board, run};
-use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Digest, Settings, Turmoil, World, seeds};
+use ringwright_turmoil::{Hosts, seeds};
 use tokio::sync::watch;
 
 const NODES: u32 = 3;
 
 /// A cluster with a board on each node, and the test's handles to write and read them.
 struct Boards {
-    cluster: Cluster<Turmoil>,
+    sim: turmoil::Sim<'static>,
     notices: BTreeMap<u32, watch::Sender<String>>,
     shown: BTreeMap<u32, watch::Receiver<Board>>,
 }
 
+/// The program that each host runs when it boots.
+async fn program(
+    me: u32,
+    notice: watch::Receiver<String>,
+    show: watch::Sender<Board>,
+) -> turmoil::Result {
+    // The board is only in memory: it does not survive its process.
+    show.send_replace(Board::new());
+    let peers = (1..=NODES).map(|id| (id, format!("n{id}:7400")));
+    let node = Node::builder(me)
+        .peers(peers)
+        .key([7; 32])
+        .store("/data")
+        .start()
+        .await?;
+    run(node, notice, show).await;
+    Ok(())
+}
+
 impl Boards {
     fn started(seed: u64) -> Self {
-        let (mut notices, mut shown, mut ends) =
-            (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        for node in 1..=NODES {
-            let (write, notice) = watch::channel(format!("hello from {node}"));
-            let (show, board) = watch::channel(Board::new());
-            notices.insert(node, write);
-            shown.insert(node, board);
-            ends.insert(NodeId(node), (notice, show));
-        }
-        let settings = Settings::new(NODES, seed);
-        let world = Turmoil::with_application(&settings, move |node, handle| {
-            let (notice, show) = ends[&node].clone();
-            // The board is only in memory: it does not survive its process.
-            show.send_replace(Board::new());
-            run(handle, notice, show)
-        });
-        let mut cluster = Cluster::over(world, settings);
-        for node in 1..=NODES {
-            cluster.start(node, Store::Lost);
-        }
+        let sim = turmoil::Builder::new()
+            .rng_seed(seed)
+            .max_message_latency(Duration::from_millis(2))
+            .build();
         let mut boards = Self {
-            cluster,
-            notices,
-            shown,
+            sim,
+            notices: BTreeMap::new(),
+            shown: BTreeMap::new(),
         };
+        let hosts = Hosts::new(seed);
+        for me in 1..=NODES {
+            let (write, notice) = watch::channel(format!("hello from {me}"));
+            let (show, board) = watch::channel(Board::new());
+            boards.notices.insert(me, write);
+            boards.shown.insert(me, board);
+            hosts.add(&mut boards.sim, &format!("n{me}"), move || {
+                program(me, notice.clone(), show.clone())
+            });
+        }
         boards.until_all_show(&["hello from 1", "hello from 2", "hello from 3"]);
         boards
     }
@@ -59,22 +71,31 @@ impl Boards {
 
     /// Advances time until these nodes show exactly these notices; fails if that takes more than two minutes.
     fn until_show(&mut self, nodes: &[u32], texts: &[&str]) -> Duration {
-        let shown = self.shown.clone();
-        let all_show = |_: &Turmoil| {
-            nodes
-                .iter()
-                .all(|node| shown[node].borrow().values().eq(texts))
-        };
-        self.cluster
-            .until(&format!("{texts:?} on {nodes:?}"), all_show)
+        let (start, mut passed) = (self.sim.elapsed(), Duration::ZERO);
+        while nodes.iter().any(|node| self.shows(*node) != texts) {
+            assert!(
+                passed < Duration::from_mins(2),
+                "{nodes:?} don't show {texts:?}"
+            );
+            self.sim.step().unwrap();
+            passed = self.sim.elapsed().saturating_sub(start);
+        }
+        passed
     }
 
     fn until_all_show(&mut self, texts: &[&str]) -> Duration {
         self.until_show(&[1, 2, 3], texts)
     }
 
-    fn digest(&self) -> Digest {
-        self.cluster.world().history().digest
+    /// Cuts node 1 off from the others.
+    fn cut(&self) {
+        self.sim.partition("n1", "n2");
+        self.sim.partition("n1", "n3");
+    }
+
+    fn heal(&self) {
+        self.sim.repair("n1", "n2");
+        self.sim.repair("n1", "n3");
     }
 }
 
@@ -91,11 +112,11 @@ fn a_new_notice_is_shown_everywhere() {
 fn a_notice_disappears_with_its_node() {
     seeds([2], |seed| {
         let mut boards = Boards::started(seed);
-        boards.cluster.crash(1);
+        boards.sim.crash("n1");
         let gone = boards.until_show(&[2, 3], &["hello from 2", "hello from 3"]);
-        // The host refuses the next token, so the others don't wait for the token timeout of 3.65 s.
+        // The host answers no pings, so the others don't wait for the token timeout of 3.65 s.
         assert!(gone < Duration::from_secs(1), "{gone:?}");
-        boards.cluster.start(1, Store::Kept);
+        boards.sim.bounce("n1");
         boards.until_all_show(&["hello from 1", "hello from 2", "hello from 3"]);
     });
 }
@@ -104,14 +125,14 @@ fn a_notice_disappears_with_its_node() {
 fn boards_agree_after_a_partition() {
     seeds(0..5, |seed| {
         let mut boards = Boards::started(seed);
-        boards.cluster.cut(&[1], &[2, 3]);
+        boards.cut();
         boards.until_show(&[1], &["hello from 1"]);
         boards.until_show(&[2, 3], &["hello from 2", "hello from 3"]);
         boards.write(1, "all alone");
         boards.write(3, "where is 1?");
         boards.until_show(&[1], &["all alone"]);
         boards.until_show(&[2, 3], &["hello from 2", "where is 1?"]);
-        boards.cluster.heal();
+        boards.heal();
         boards.until_all_show(&["all alone", "hello from 2", "where is 1?"]);
     });
 }
@@ -121,13 +142,11 @@ fn a_seed_is_reproducible() {
     let story = |seed| {
         let mut boards = Boards::started(seed);
         boards.write(1, "once");
-        boards
-            .cluster
-            .cut(&[2], &[1, 3])
-            .pass(Duration::from_secs(10))
-            .heal();
-        boards.until_all_show(&["once", "hello from 2", "hello from 3"]);
-        (boards.digest(), boards.shows(1), boards.cluster.now())
+        boards.cut();
+        let apart = boards.until_show(&[2, 3], &["hello from 2", "hello from 3"]);
+        boards.heal();
+        let together = boards.until_all_show(&["once", "hello from 2", "hello from 3"]);
+        (apart, together, boards.sim.elapsed())
     };
     seeds([7], |seed| assert_eq!(story(seed), story(seed)));
 }

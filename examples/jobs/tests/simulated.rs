@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::sans_io::NodeId;
+use ringwright::Node;
 use ringwright_jobs::{Command, Jobs, work};
-use ringwright_sims::script::Store;
-use ringwright_sims::{Cluster, Settings, Turmoil, seeds};
+use ringwright_turmoil::{Hosts, seeds};
 use tokio::sync::watch;
 
 const JOBS: usize = 20;
@@ -15,24 +14,22 @@ const JOBS: usize = 20;
 /// Data that the hosts report to the test: the worker of each job begun, and the completed jobs.
 #[derive(Clone)]
 struct Observed {
-    begun: Arc<Mutex<Vec<(NodeId, String)>>>,
+    begun: Arc<Mutex<Vec<(u32, String)>>>,
     done: watch::Sender<Vec<String>>,
 }
 
-async fn run(me: NodeId, node: ringwright::Node, observed: Observed) {
-    let jobs = node
-        .replica("jobs", Jobs::default())
-        .in_memory()
-        .await
-        .unwrap();
-    if me == NodeId(1) {
+async fn worker(me: u32, observed: Observed) -> turmoil::Result {
+    let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
+    let node = Node::builder(me).peers(peers).key([7; 32]).start().await?;
+    let jobs = node.replica("jobs", Jobs::default()).in_memory().await?;
+    if me == 1 {
         for number in 0..JOBS {
             let job = format!("job {number}");
-            jobs.apply(Command::Add(job)).await.unwrap();
+            jobs.apply(Command::Add(job)).await?;
         }
     }
     let (queue, done, mut changes) = (jobs.clone(), observed.done, jobs.watch());
-    tokio::spawn(async move {
+    ringwright::spawn(async move {
         while changes.changed().await.is_ok() {
             if let Ok(list) = queue.peek(|jobs| jobs.done.clone()).await {
                 done.send_if_modified(|known| {
@@ -51,6 +48,20 @@ async fn run(me: NodeId, node: ringwright::Node, observed: Observed) {
         tokio::time::sleep(Duration::from_secs(1))
     })
     .await;
+    Ok(())
+}
+
+/// Advances virtual time until the condition holds; fails if that takes more than two minutes.
+fn run_until(sim: &mut turmoil::Sim<'_>, what: &str, holds: impl Fn(Duration) -> bool) {
+    let start = sim.elapsed();
+    loop {
+        let passed = sim.elapsed().saturating_sub(start);
+        if holds(passed) {
+            return;
+        }
+        assert!(passed < Duration::from_mins(2), "did not happen: {what}");
+        sim.step().unwrap();
+    }
 }
 
 #[test]
@@ -59,21 +70,23 @@ fn a_lost_workers_job_is_done_once() {
         let (done, list) = watch::channel(Vec::new());
         let begun = Arc::default();
         let observed = Observed { begun, done };
-        let settings = Settings::new(3, seed);
-        let hosts = observed.clone();
-        let world =
-            Turmoil::with_application(&settings, move |me, node| run(me, node, hosts.clone()));
-        let mut cluster = Cluster::over(world, settings);
-        for node in 1..=3 {
-            cluster.start(node, Store::Lost);
+        let mut sim = turmoil::Builder::new()
+            .rng_seed(seed)
+            .max_message_latency(Duration::from_millis(1))
+            .build();
+        let hosts = Hosts::new(seed);
+        for me in 1..=3 {
+            let observed = observed.clone();
+            hosts.add(&mut sim, &format!("n{me}"), move || {
+                worker(me, observed.clone())
+            });
         }
-        let done = |count| {
-            let list = list.clone();
-            move |_: &Turmoil| list.borrow().len() == count
-        };
-        cluster.until("some are done", done(5));
-        cluster.pass(Duration::from_millis(500)).crash(3);
-        cluster.until("all are done", done(JOBS));
+        run_until(&mut sim, "some are done", |_| list.borrow().len() >= 5);
+        run_until(&mut sim, "half a job passes", |passed| {
+            passed >= Duration::from_millis(500)
+        });
+        sim.crash("n3");
+        run_until(&mut sim, "all are done", |_| list.borrow().len() == JOBS);
         let once: BTreeSet<_> = list.borrow().iter().cloned().collect();
         assert_eq!(once.len(), JOBS);
         let begun = observed.begun.lock().unwrap();

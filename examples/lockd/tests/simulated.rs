@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lockd::{Command, Locks, expire_sessions};
 use ringwright::{Node, Replica};
-use ringwright_sims::Search;
+use ringwright_turmoil::Search;
 use tokio::time::sleep;
 
 /// Each lock that was granted: its token, its session, and when it was asked for and granted.

@@ -11,9 +11,9 @@ use std::time::Duration;
 use ringwright_node::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
+use crate::Rng;
 use crate::host::Traffic;
 use crate::implementation::Implementation;
-use crate::rng::Rng;
 use crate::run::run_until;
 use crate::script::{Link, Store, Verb};
 use crate::settings::Settings;

@@ -14,7 +14,7 @@ use super::losses::{Cause, Losses};
 use super::neighbours::{Neighbours, Owner};
 use super::paths::{Fate, Paths};
 use super::{Bound, Interface, Socket, Traffic};
-use crate::rng::Rng;
+use crate::Rng;
 use crate::script::{Link, Verb};
 
 /// The number of packets that wait for a machine that stands still; more are dropped.

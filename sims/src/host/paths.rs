@@ -10,7 +10,7 @@ use ringwright_totem::wire::Kind;
 
 use super::flight::{Flight, FlightKind, kind_number};
 use super::losses::Cause;
-use crate::rng::Rng;
+use crate::Rng;
 use crate::script::{End, Link};
 
 /// With a longer delay, timers may expire although nothing is lost.

@@ -15,7 +15,7 @@ use ringwright_node::quorum::TwoNode;
 use ringwright_node::ring::timing::TimingKeys;
 use serde::{Deserialize, Serialize};
 
-use crate::rng::Rng;
+use crate::Rng;
 
 pub(crate) use interface_poll::{InterfacePoll, PollOutcome};
 pub(crate) use libknet::Libknet;

@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use super::expect::Expectation;
 use super::{Draft, Options, REPORT, Scenario};
+use crate::Rng;
 use crate::check::{self, Violation};
 use crate::digest::Digest;
 use crate::implementation::Implementation;
-use crate::rng::Rng;
 use crate::run::run_until;
 use crate::script::{Script, text};
 use crate::settings::Settings;

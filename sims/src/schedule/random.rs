@@ -10,8 +10,8 @@ use ringwright_node::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
 
 use super::{Plan, conf};
+use crate::Rng;
 use crate::history::PAYLOAD_MIN;
-use crate::rng::Rng;
 use crate::script::{Link, Script, Store, Verb};
 use crate::settings::Settings;
 

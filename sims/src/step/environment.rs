@@ -7,7 +7,7 @@ use std::time::Duration;
 use ringwright_node::resource::{Action, ExitCode, FenceOperation, Fencing};
 use ringwright_node::{Instant, NodeId};
 
-use crate::rng::Rng;
+use crate::Rng;
 
 /// The environment in which resources run. It may be changed at any time.
 #[derive(Debug)]

@@ -23,9 +23,9 @@ use ringwright_node::{
     Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group, manager,
 };
 
+use crate::Rng;
 use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
 use crate::host::{Arrival, Clock, Flight, FlightKind, Flights, Losses, Network, Traffic};
-use crate::rng::Rng;
 use crate::script::{Script, Verb, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};

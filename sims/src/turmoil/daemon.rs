@@ -8,7 +8,6 @@ use ringwright_node::ring::PhaseName;
 use ringwright_node::{Instant, NodeId};
 use tokio::sync::mpsc;
 
-use super::disk::Files;
 use super::report::Reporter;
 use super::software::{Life, Order};
 use super::{Daemon, TICK, Turmoil, host_name};
@@ -19,6 +18,7 @@ use crate::script::Store;
 use crate::settings;
 use crate::start::{Boot, Start};
 use crate::world::{Status, World};
+use ringwright_turmoil::Files;
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 

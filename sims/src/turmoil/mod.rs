@@ -1,19 +1,13 @@
 //! The production code of `ringwright` on turmoil's simulated hosts and clock: the loop, UDP, encrypted knet, the files, the resource
 //! manager, leaders and replicas.
 //!
-//! * [`Hosts`] runs a program that starts its node with `Node::builder` in its own [`Sim`].
-//! * [`Search`] draws faults for such a program from many seeds, and shrinks those that make it fail.
-//! * [`Turmoil`] is a [`World`] like [`Step`](crate::Step), for scripts, scenarios and random schedules. It is slower, and coarser: a
-//!   tick is a millisecond, and a datagram takes at least one.
+//! [`Turmoil`] is a [`World`] like [`Step`](crate::Step), for scripts, scenarios and random schedules. It is slower, and coarser: a tick is a
+//! millisecond, and a datagram takes at least one.
 
 mod daemon;
-mod disk;
 mod executor;
-mod hosts;
 mod report;
-mod search;
 mod software;
-mod system;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,23 +19,21 @@ use ::turmoil::{Builder, Sim};
 use ringwright::{Node, NodeEvent};
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{Event, GroupName, Instant, NodeId, group};
+use ringwright_turmoil::Disk;
+use ringwright_turmoil::internal::System;
 use tokio::sync::{mpsc as orders, watch};
 
+use crate::Rng;
 use crate::history::{AppliedVerb, History, Incarnation, MessageId, RecordKind, Sent, payload};
 use crate::host::{Flights, Kernel, Losses, Network};
 use crate::implementation::{Implementation, InterfacePoll};
-use crate::rng::Rng;
 use crate::script::{Script, Verb, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::setup::Machine;
 use crate::start::Boot;
 use crate::world::{Status, Unsupported, World};
-pub use disk::{Disk, Files};
-pub use hosts::Hosts;
 use report::HostReport;
-pub use search::{Failure, Fault, FaultKind, Roster, Search, Trial};
 use software::{Application, Order, Slot};
-use system::System;
 
 const TICK: Duration = Duration::from_millis(1);
 

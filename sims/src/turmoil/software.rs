@@ -16,12 +16,12 @@ use tokio::sync::{mpsc, watch};
 
 use super::executor::KernelExecutor;
 use super::report::{HostReport, Reporter};
-use super::system::System;
 use crate::history::MessageId;
 use crate::host::{Exit, Seal};
 use crate::implementation::Implementation;
 use crate::start::Boot;
 use crate::world::Status;
+use ringwright_turmoil::internal::System;
 
 const STATE_DIRECTORY: &str = "/var/lib/corosync";
 

@@ -6,11 +6,11 @@ use bytes::Bytes;
 use ringwright::host::QUOTED_LEN;
 use ringwright_node::{Instant, NodeId};
 
-use super::system::{Delivery, Outgoing};
 use super::{Turmoil, host_name};
 use crate::history::RecordKind;
 use crate::host::{Arrival, Bound, Flight, FlightKind, Socket};
 use crate::world::World;
+use ringwright_turmoil::internal::{Delivery, Outgoing};
 
 impl Turmoil {
     /// Sends what a machine has sent in the tick that began at `at`.

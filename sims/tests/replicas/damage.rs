@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_sims::turmoil::Files;
+use ringwright_turmoil::Files;
 
 use super::{Lab, List, name};
 

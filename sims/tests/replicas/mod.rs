@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use ringwright::replica::{ApplyError, Machine, OpenError, Replication};
 use ringwright::{Builder, Node, Replica, State};
-use ringwright_sims::Hosts;
-use ringwright_sims::turmoil::Files;
+use ringwright_turmoil::Files;
+use ringwright_turmoil::Hosts;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::sleep;

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use ringwright::journal::{HostEvent, ReplayEvent as Told, ReplayStep, replay};
+use ringwright::journal::HostEvent;
 use ringwright_config::lint::Cluster;
 use ringwright_node::{Event, Input, NodeId, Output, Target, ring};
 use ringwright_totem::wire::Frame;
+use ringwright_trace::journal::{ReplayEvent as Told, ReplayStep, replay};
 
 use super::fact::{CapturePoint, Fact, FactKind, Facts, Mark};
 use super::rings::{Rings, Visibility};

@@ -3,6 +3,7 @@
 mod envelope;
 mod interleaved;
 mod key;
+#[cfg(feature = "all-algorithms")]
 mod opener;
 mod provider;
 mod rust_crypto;
@@ -13,6 +14,7 @@ mod suite;
 use sha2::{Digest, Sha256};
 
 pub use key::{KEY_LEN_MAX, KEY_LEN_MIN, Key, KeyTooShort};
+#[cfg(feature = "all-algorithms")]
 pub use opener::Opener;
 pub use provider::{BLOCK_LEN, Loaded, Provider};
 pub use rust_crypto::RustCrypto;

@@ -6,11 +6,7 @@ use aes::cipher::{
     Array, BlockCipherDecrypt, BlockCipherEncrypt, BlockModeDecrypt, BlockModeEncrypt, InnerIvInit,
     KeyInit, consts::U16,
 };
-use aes::{Aes128, Aes192, Aes256};
 use hmac::{Hmac, Mac};
-use md5::Md5;
-use sha1::Sha1;
-use sha2::{Sha256, Sha384, Sha512};
 
 use super::interleaved::Interleaved;
 use super::{BLOCK_LEN, Cipher, Hash, Loaded, Provider, Suite};
@@ -24,17 +20,33 @@ impl Provider for RustCrypto {
         let aes = &key[..suite.cipher().key_len()];
         let cipher: Option<Box<dyn Blocks>> = match suite.cipher() {
             Cipher::None => None,
-            Cipher::Aes128 => Some(Box::new(Aes128::new_from_slice(aes).expect("16 bytes"))),
-            Cipher::Aes192 => Some(Box::new(Aes192::new_from_slice(aes).expect("24 bytes"))),
-            Cipher::Aes256 => Some(Box::new(Aes256::new_from_slice(aes).expect("32 bytes"))),
+            #[cfg(feature = "all-algorithms")]
+            Cipher::Aes128 => Some(Box::new(
+                aes::Aes128::new_from_slice(aes).expect("16 bytes"),
+            )),
+            #[cfg(feature = "all-algorithms")]
+            Cipher::Aes192 => Some(Box::new(
+                aes::Aes192::new_from_slice(aes).expect("24 bytes"),
+            )),
+            Cipher::Aes256 => Some(Box::new(
+                aes::Aes256::new_from_slice(aes).expect("32 bytes"),
+            )),
+            #[cfg(not(feature = "all-algorithms"))]
+            _ => unreachable!("`Suite::new` refuses the cipher"),
         };
         let hash: Option<Box<dyn Tags>> = match suite.hash() {
             Hash::None => None,
-            Hash::Md5 => Some(Box::new(keyed::<Hmac<Md5>>(key))),
-            Hash::Sha1 => Some(Box::new(keyed::<Hmac<Sha1>>(key))),
-            Hash::Sha256 => Some(Box::new(keyed::<Hmac<Sha256>>(key))),
-            Hash::Sha384 => Some(Box::new(keyed::<Hmac<Sha384>>(key))),
-            Hash::Sha512 => Some(Box::new(keyed::<Hmac<Sha512>>(key))),
+            #[cfg(feature = "all-algorithms")]
+            Hash::Md5 => Some(Box::new(keyed::<Hmac<md5::Md5>>(key))),
+            #[cfg(feature = "all-algorithms")]
+            Hash::Sha1 => Some(Box::new(keyed::<Hmac<sha1::Sha1>>(key))),
+            Hash::Sha256 => Some(Box::new(keyed::<Hmac<sha2::Sha256>>(key))),
+            #[cfg(feature = "all-algorithms")]
+            Hash::Sha384 => Some(Box::new(keyed::<Hmac<sha2::Sha384>>(key))),
+            #[cfg(feature = "all-algorithms")]
+            Hash::Sha512 => Some(Box::new(keyed::<Hmac<sha2::Sha512>>(key))),
+            #[cfg(not(feature = "all-algorithms"))]
+            _ => unreachable!("`Suite::new` refuses the hash"),
         };
         Box::new(Keyed { cipher, hash })
     }

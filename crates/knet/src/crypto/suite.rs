@@ -151,9 +151,19 @@ impl Suite {
     };
 
     /// Combines both. A cipher needs a hash; a hash alone authenticates readable packets.
+    ///
+    /// # Errors
+    /// For a cipher without a hash. Without the feature `all-algorithms`, also for any algorithm but AES-256 and SHA-256.
     pub const fn new(cipher: Cipher, hash: Hash) -> Result<Self, Unsupported> {
         if matches!(hash, Hash::None) && !matches!(cipher, Cipher::None) {
             return Err(Unsupported("a cipher needs a hash"));
+        }
+        let is_always_built = matches!(cipher, Cipher::None | Cipher::Aes256)
+            && matches!(hash, Hash::None | Hash::Sha256);
+        if !is_always_built && !cfg!(feature = "all-algorithms") {
+            return Err(Unsupported(
+                "algorithms other than aes256 and sha256 need the feature `all-algorithms` of ringwright-knet",
+            ));
         }
         Ok(Self { cipher, hash })
     }

@@ -39,7 +39,7 @@ impl Node {
     /// let mut mine = node.assign("shards", 0..48).await?;
     /// loop {
     ///     let (shard, term) = mine.next().await?;
-    ///     tokio::spawn(async move {
+    ///     ringwright::spawn(async move {
     ///         tokio::select! {
     ///             () = term.ending() => {}   // dropping the term lets the next owner start
     ///             () = serve(shard) => {}

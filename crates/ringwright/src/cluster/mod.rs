@@ -29,7 +29,7 @@ pub use view::Members;
 
 use crate::directory::{Directory, KeyChange};
 use crate::replica::{self, OpenError, Prepared, Replica, State};
-use crate::{Node, host};
+use crate::{BoxFuture, Node, host};
 use task::{Published, Request, Task};
 
 /// The most bytes of a node's own data.
@@ -65,15 +65,15 @@ pub(crate) struct Handle {
 pub(crate) async fn prepare(
     voters: BTreeMap<u32, String>,
     directory: Option<PathBuf>,
-) -> Result<Prepared<Shared>, OpenError> {
+) -> Result<Prepared, OpenError> {
     let state = Shared(Arc::new(Registry::new(voters)));
-    replica::prepare(state, NAME, directory, None).await
+    replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
 /// Starts the tasks. Their node has no handle, so they don't keep it from leaving.
 pub(crate) async fn start(
     node: &Node,
-    prepared: Prepared<Shared>,
+    prepared: Prepared,
     profile: Profile,
     directory: Option<Directory>,
 ) -> Result<Handle, OpenError> {
@@ -86,6 +86,7 @@ pub(crate) async fn start(
     let registry = prepared
         .start(inner.clone(), None, replica::TIMEOUT)
         .await?;
+    let registry = Replica::typed(registry);
     let (requests, inbox) = mpsc::channel(REQUESTS_MAX);
     let (task, published) = Task::new(inner.clone(), node.ties.clone(), registry.clone(), profile);
     host::spawn(task.run(inbox));
@@ -127,18 +128,22 @@ impl Handle {
         answer.await.map_err(|_| self.ended())
     }
 
-    async fn offer(
-        &self,
-        group: &str,
+    fn offer<'a>(
+        &'a self,
+        group: &'a str,
         offer: Option<(Offer, Duration)>,
-    ) -> Result<(), ClusterError> {
-        self.ask(|reply| Request::Offer(group.into(), offer, reply))
-            .await?
+    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+        Box::pin(async move {
+            self.ask(|reply| Request::Offer(group.into(), offer, reply))
+                .await?
+        })
     }
 
-    async fn apply(&self, command: Command) -> Result<(), ClusterError> {
-        let reply = self.registry.apply(command).await?;
-        reply.map_err(|refusal| ClusterError::Refused(refusal.to_string()))
+    fn apply(&self, command: Command) -> BoxFuture<'_, Result<(), ClusterError>> {
+        Box::pin(async move {
+            let reply = self.registry.apply(command).await?;
+            reply.map_err(|refusal| ClusterError::Refused(refusal.to_string()))
+        })
     }
 
     /// Waits for a change of something that the task publishes.
@@ -156,11 +161,17 @@ impl Handle {
 impl Node {
     /// Returns the way to the cluster. A node that wasn't built joins it now, with its nodelist as the first voters.
     pub(crate) async fn cluster(&self) -> Result<&Handle, ClusterError> {
-        self.join_cluster(None).await
+        match self.cluster.get() {
+            Some(cluster) => Ok(cluster),
+            None => self.join_cluster(None).await,
+        }
     }
 
-    async fn join_cluster(&self, voters: Option<BTreeSet<u32>>) -> Result<&Handle, ClusterError> {
-        let join = async || {
+    fn join_cluster(
+        &self,
+        voters: Option<BTreeSet<u32>>,
+    ) -> BoxFuture<'_, Result<&Handle, ClusterError>> {
+        let join = async move {
             self.until(|_| true).await?;
             let listed = match voters {
                 Some(voters) => voters,
@@ -177,9 +188,10 @@ impl Node {
             };
             Ok(start(self, prepared, profile, None).await?)
         };
-        self.cluster
-            .get_or_try_init(|| Box::pin(join().instrument(self.span.clone())))
-            .await
+        Box::pin(
+            self.cluster
+                .get_or_try_init(|| join.instrument(self.span.clone())),
+        )
     }
 
     /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`] and its like if some nodes of the

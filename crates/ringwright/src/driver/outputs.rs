@@ -9,10 +9,10 @@ use tracing::warn;
 
 use super::Driver;
 use crate::feed::NodeEvent;
-use crate::journal::HostEvent;
+use crate::optional::HostEvent;
 use crate::request::SessionRequest;
 use crate::sessions::payload_len;
-use crate::{Ended, Executor, Socket, Store, Transport};
+use crate::{Ended, Socket, Transport};
 
 /// Minimum time between two logged send failures.
 const UNSENT_LOG_PERIOD: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ const UNSENT_LOG_PERIOD: Duration = Duration::from_secs(10);
 /// Otherwise, a burst would make them look slow.
 const CONSECUTIVE_DELIVERIES_MAX: usize = 64;
 
-impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
+impl<T: Transport> Driver<T> {
     /// Handles all of the node's outputs, in order.
     pub(super) async fn handle_outputs(&mut self) -> Result<(), Ended> {
         let mut weight = 0;
@@ -62,8 +62,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                 }
                 Output::Event(event) => self.on_event(event),
                 Output::Resource(output) => {
-                    self.resources
-                        .handle_output(self.clock, &mut self.log, &self.feed, *output);
+                    let resources = self.resources.as_mut();
+                    let resources = resources.expect("a node without resources has no manager");
+                    resources.handle_output(self.clock, &mut self.log, &self.feed, *output);
                 }
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
             }

@@ -3,15 +3,17 @@
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
+#[cfg(feature = "resources")]
+use ringwright_node::manager;
 use ringwright_node::{Config, Input, Instant, Node, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Dropped, Member};
-use crate::{Counters, Ended, Executor, Refused, Socket, Statistics, Store, Transport};
+use crate::{Counters, Ended, Refused, Socket, Statistics, Transport};
 
-impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
+impl<T: Transport> Driver<T> {
     fn statistics(&self) -> Statistics {
         let node = self.node.as_ref();
         let visits = node.and_then(|node| node.engine().ring().visits());
@@ -92,14 +94,8 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
                     .retain(|it| !it.contents.is_closed() && (it.topic, &it.key) != new);
                 self.listeners.push(listener);
             }
-            Some(Control::Change(change, reply)) => {
-                if self.node.is_none() {
-                    let _ = reply.send(None);
-                    return Ok(());
-                }
-                let change = self.resources.change(change, reply);
-                self.input(Input::Resource(change));
-            }
+            #[cfg(feature = "resources")]
+            Some(Control::Change(change, reply)) => self.change_resources(change, reply),
             Some(Control::Counters(reply)) => {
                 let _ = reply.send(self.counters());
             }
@@ -115,6 +111,20 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         Ok(())
     }
 
+    /// Passes a change of the resource configuration to the manager, or refuses it.
+    #[cfg(feature = "resources")]
+    fn change_resources(&mut self, change: manager::Change, reply: crate::request::ChangeReply) {
+        // The caller may be gone, so replies may fail.
+        match (&self.node, &mut self.resources) {
+            (None, _) => drop(reply.send(None)),
+            (_, None) => drop(reply.send(Some(Err(manager::ChangeError::NoManager)))),
+            (_, Some(resources)) => {
+                let change = resources.change(change, reply);
+                self.input(Input::Resource(change));
+            }
+        }
+    }
+
     /// Applies a new configuration, to the node first: if the node refuses it, nothing changes.
     fn reconfigure(&mut self, config: Config) -> Result<(), Rejected> {
         if let Some(waiting) = &mut self.config {
@@ -122,7 +132,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
             let node = Node::new(config.clone(), self.stable, self.seed, Instant::ZERO);
             node.map_err(Rejected::Config)?;
             self.transport.reconfigure(&config, None);
-            self.resources.set_nodes(config.nodes().to_vec());
+            if let Some(resources) = &mut self.resources {
+                resources.set_nodes(config.nodes().to_vec());
+            }
             *waiting = config;
             return Ok(());
         }
@@ -130,7 +142,9 @@ impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
         if let Some(node) = &self.node {
             let socket = self.socket.as_mut();
             self.transport.reconfigure(node.config(), socket);
-            self.resources.set_nodes(node.config().nodes().to_vec());
+            if let Some(resources) = &mut self.resources {
+                resources.set_nodes(node.config().nodes().to_vec());
+            }
         }
         self.rekey(0);
         Ok(())

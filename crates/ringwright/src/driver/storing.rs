@@ -2,21 +2,19 @@
 
 use std::future::pending;
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_node::Stable;
-use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 
 use super::Driver;
 use crate::request::Control;
-use crate::store::STORE_PAUSES;
-use crate::{Ended, Executor, Store, Transport};
+use crate::store::{STORE_PAUSES, SharedStore};
+use crate::{BoxFuture, Ended, Transport};
 
-type Writing = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
+type Writing = BoxFuture<'static, io::Result<()>>;
 
 /// Saves one state at a time, and repeats that until it succeeds.
 #[derive(Default)]
@@ -37,7 +35,7 @@ impl StableSaver {
     }
 
     /// Returns the ring sequence of a reservation once it is saved; pending while there is none. Cancel safe.
-    pub(super) async fn reserved(&mut self, store: &Arc<Mutex<impl Store>>) -> u64 {
+    pub(super) async fn reserved(&mut self, store: &Arc<SharedStore>) -> u64 {
         while !self.is_done() {
             // The attempt has reported its failure.
             let _ = self.attempt(store).await;
@@ -61,13 +59,13 @@ impl StableSaver {
     }
 
     /// Completes the attempt in progress, or makes the next one. Cancel safe.
-    async fn attempt(&mut self, store: &Arc<Mutex<impl Store>>) -> io::Result<()> {
+    async fn attempt(&mut self, store: &Arc<SharedStore>) -> io::Result<()> {
         if let (None, Some((at, _))) = (&self.writing, self.retry) {
             sleep_until(at).await;
         }
         if let Some(stable) = self.next.take_if(|_| self.writing.is_none()) {
             let store = Arc::clone(store);
-            let writing = async move { store.lock().await.save(stable).await };
+            let writing = async move { store.lock().await.save_stable(stable).await };
             self.writing = Some((stable, Box::pin(writing)));
         }
         let Some((stable, writing)) = &mut self.writing else {
@@ -93,7 +91,7 @@ impl StableSaver {
     }
 }
 
-impl<T: Transport, S: Store, E: Executor> Driver<T, S, E> {
+impl<T: Transport> Driver<T> {
     /// Makes a state durable before the node goes on: its first ring sequence, or the expected votes. If storing fails, the node
     /// pauses and retries. To its peers it looks like a paused process: they continue without it and let it rejoin afterwards.
     pub(super) async fn store(&mut self, stable: Stable) -> Result<(), Ended> {

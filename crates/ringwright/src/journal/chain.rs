@@ -10,11 +10,11 @@ const SEED: u64 = 0;
 
 /// The running checksum.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Chain(u64);
+pub struct Chain(u64);
 
 /// Result of reading at an offset in a part.
 #[derive(Debug)]
-pub(super) enum Found<'a> {
+pub enum Found<'a> {
     /// A record, and the offset of the next one.
     Record {
         kind: u8,
@@ -35,7 +35,7 @@ impl Chain {
     }
 
     /// Appends a record to `out`.
-    pub(super) fn write(&mut self, kind: u8, body: &[u8], out: &mut Vec<u8>) {
+    pub fn write(&mut self, kind: u8, body: &[u8], out: &mut Vec<u8>) {
         let start = out.len();
         out.push(kind);
         put_varint(out, body.len() as u64);
@@ -47,7 +47,7 @@ impl Chain {
     }
 
     /// Reads the record at `offset`.
-    pub(super) fn read<'a>(&mut self, bytes: &'a [u8], offset: usize) -> Found<'a> {
+    pub fn read<'a>(&mut self, bytes: &'a [u8], offset: usize) -> Found<'a> {
         let rest = bytes.get(offset..).unwrap_or(&[]);
         let Some((&kind, after)) = rest.split_first() else {
             return Found::End;
@@ -111,7 +111,7 @@ fn check(header: &[u8]) -> u8 {
 }
 
 /// Writes seven bits per byte, lowest first; all bytes but the last have the highest bit set.
-pub(super) fn put_varint(out: &mut Vec<u8>, mut number: u64) {
+pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
         number >>= 7;
@@ -120,7 +120,7 @@ pub(super) fn put_varint(out: &mut Vec<u8>, mut number: u64) {
 }
 
 /// Reads a number off the front. Returns `None` and consumes nothing if it is incomplete or has more than 64 bits.
-pub(super) fn take_varint(from: &mut &[u8]) -> Option<u64> {
+pub fn take_varint(from: &mut &[u8]) -> Option<u64> {
     let mut number = 0_u64;
     for (index, &byte) in from.iter().enumerate().take(10) {
         let part = u64::from(byte & 0x7f);

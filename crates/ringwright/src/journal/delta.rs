@@ -15,11 +15,11 @@ const EQUAL_MIN: usize = 3;
 
 /// The last short datagram of each type.
 #[derive(Clone, Debug, Default)]
-pub(super) struct References([Bytes; 8]);
+pub struct References([Bytes; 8]);
 
 impl References {
     /// Encodes a datagram as a delta, if that is shorter; it becomes the reference for the next one.
-    pub(super) fn encode(&mut self, datagram: &Bytes) -> Option<Vec<u8>> {
+    pub fn encode(&mut self, datagram: &Bytes) -> Option<Vec<u8>> {
         let slot = slot(datagram)?;
         let reference = std::mem::replace(&mut self.0[slot], datagram.clone());
         let delta = delta(&reference, datagram);
@@ -28,14 +28,14 @@ impl References {
     }
 
     /// Makes an unencoded datagram the reference for the next one.
-    pub(super) fn keep(&mut self, datagram: &Bytes) {
+    pub fn keep(&mut self, datagram: &Bytes) {
         if let Some(slot) = slot(datagram) {
             self.0[slot] = datagram.clone();
         }
     }
 
     /// Decodes a delta to the original datagram.
-    pub(super) fn decode(&mut self, encoded: &[u8]) -> Option<Bytes> {
+    pub fn decode(&mut self, encoded: &[u8]) -> Option<Bytes> {
         let (&slot, delta) = encoded.split_first()?;
         let reference = self.0.get_mut(usize::from(slot))?;
         *reference = patched(reference, delta)?;

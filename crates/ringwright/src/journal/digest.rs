@@ -51,7 +51,6 @@ impl Digest {
             Output::Left => self.number(7),
             Output::Resource(output) => match &**output {
                 // The `Debug` output would contain the whole configuration twice.
-                #[cfg(feature = "resources")]
                 ringwright_node::manager::Output::Store(base) => {
                     self.number(8);
                     self.bytes(base.encode().as_bytes());

@@ -4,6 +4,7 @@ use ringwright_node::{Config, Input, Instant, Stable};
 use serde::{Deserialize, Serialize};
 
 use crate::Counters;
+use crate::optional::HostEvent;
 
 /// The format number that is written, and the only one that can be read.
 pub const FORMAT: u32 = 1;
@@ -69,26 +70,6 @@ pub struct Checkpoint {
     pub reached: Continuation,
     /// Datagrams dropped or not sent so far.
     pub counters: Counters,
-}
-
-/// An event on the node's host.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum HostEvent {
-    /// The node's address was not on this machine at the start.
-    AddressAwaited,
-    /// The node's address appeared on this machine.
-    AddressBack,
-    /// The node's address disappeared from this machine.
-    AddressGone,
-    /// A socket was bound.
-    Bound,
-    /// No socket could be bound, for this reason; binding was retried.
-    NotBound(String),
-    /// The socket failed, for this reason; another was bound.
-    SocketFailed(String),
-    /// Datagrams could not be sent, for this reason; recorded at most every 10 s.
-    NotSent(String),
 }
 
 /// One record of a part, after its head.

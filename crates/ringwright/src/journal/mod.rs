@@ -1,6 +1,6 @@
 //! A journal of a node's timed inputs, kept in files, so that its past can be replayed.
 //!
-//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and `replay` (feature `replay`) feeds them to the same
+//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and `ringwright-trace` feeds them to the same
 //! core, which then behaves the same. Outputs are not stored; instead, an occasional [`Checkpoint`] holds a digest of them, which shows
 //! whether and where a replay diverges.
 //!
@@ -35,37 +35,21 @@
 //! by a crash, or zeros left by the file system, is a torn tail: reported and ignored. Any other damage is an error with its
 //! position.
 
-mod chain;
-#[cfg_attr(
-    not(feature = "replay"),
-    expect(dead_code, reason = "only a reader needs all of it")
-)]
-mod delta;
+pub mod chain;
+pub mod delta;
 mod digest;
 mod error;
 mod files;
 mod head;
-#[cfg_attr(
-    not(feature = "replay"),
-    expect(dead_code, reason = "only a reader needs all of it")
-)]
-mod opening;
+pub mod opening;
 mod part;
-#[cfg(feature = "replay")]
-mod reader;
 mod recorder;
-#[cfg(feature = "replay")]
-mod replay;
 
 pub use digest::Digest;
 pub use error::{Damage, JournalError};
 pub use files::{JOURNAL_SIZE_DEFAULT, JOURNAL_SIZE_MIN, parts};
-pub use head::{Checkpoint, Continuation, FORMAT, Head, HostEvent, Record, Start};
-pub use part::{PartWriter, sealed};
-#[cfg(feature = "replay")]
-pub use reader::{PartReader, Torn};
+pub use head::{Checkpoint, Continuation, FORMAT, Head, Record, Start};
+pub use part::{PartWriter, cbor, kind, sealed};
 pub use recorder::Journal;
-#[cfg(feature = "replay")]
-pub use replay::{
-    Difference, DifferenceKind, Outcome, Position, ReplayEvent, ReplayStep, node_of, replay,
-};
+
+pub use crate::optional::HostEvent;

@@ -11,17 +11,17 @@ use super::part::{MAGIC, kind};
 const LINE_MAX: usize = 128;
 
 /// The beginning of a part.
-pub(super) struct Opening {
+pub struct Opening {
     /// The version that wrote it.
-    pub(super) version: String,
-    pub(super) head: Head,
+    pub version: String,
+    pub head: Head,
     /// The checksum so far, and the offset of the next record.
-    pub(super) chain: Chain,
-    pub(super) offset: usize,
+    pub chain: Chain,
+    pub offset: usize,
 }
 
 impl Opening {
-    pub(super) fn read(bytes: &[u8]) -> Result<Self, Damage> {
+    pub fn read(bytes: &[u8]) -> Result<Self, Damage> {
         let line = bytes.iter().take(LINE_MAX).position(|&byte| byte == b'\n');
         let line = line.and_then(|end| std::str::from_utf8(&bytes[..end]).ok());
         let line = line.ok_or(Damage::NotAJournal)?;
@@ -63,7 +63,7 @@ impl Opening {
 }
 
 /// Decodes a CBOR value, which must fill the body.
-pub(super) fn decoded<T: DeserializeOwned>(mut body: &[u8]) -> Result<T, String> {
+pub fn decoded<T: DeserializeOwned>(mut body: &[u8]) -> Result<T, String> {
     let value = ciborium::from_reader(&mut body).map_err(|error| match error {
         ciborium::de::Error::Semantic(_, why) => why,
         ciborium::de::Error::Io(_) => "unexpected end".to_owned(),

@@ -5,20 +5,21 @@ use serde::Serialize;
 
 use super::chain::{Chain, put_varint};
 use super::delta::References;
-use super::head::{Checkpoint, FORMAT, Head, HostEvent, Record, Start};
+use super::head::{Checkpoint, FORMAT, Head, Record, Start};
+use crate::optional::HostEvent;
 
 /// Record kinds.
-pub(super) mod kind {
-    pub(in super::super) const HEAD: u8 = 0;
-    pub(in super::super) const START: u8 = 1;
-    pub(in super::super) const SNAPSHOT: u8 = 2;
-    pub(in super::super) const DATAGRAM: u8 = 3;
-    pub(in super::super) const DELTA: u8 = 4;
-    pub(in super::super) const TIMEOUT: u8 = 5;
-    pub(in super::super) const INPUT: u8 = 6;
-    pub(in super::super) const CHECKPOINT: u8 = 7;
-    pub(in super::super) const HOST: u8 = 8;
-    pub(in super::super) const END: u8 = 9;
+pub mod kind {
+    pub const HEAD: u8 = 0;
+    pub const START: u8 = 1;
+    pub const SNAPSHOT: u8 = 2;
+    pub const DATAGRAM: u8 = 3;
+    pub const DELTA: u8 = 4;
+    pub const TIMEOUT: u8 = 5;
+    pub const INPUT: u8 = 6;
+    pub const CHECKPOINT: u8 = 7;
+    pub const HOST: u8 = 8;
+    pub const END: u8 = 9;
 }
 
 /// Beginning of a part's first line.
@@ -155,6 +156,6 @@ impl PartWriter {
 }
 
 /// Serializes to CBOR, with field names.
-pub(super) fn cbor(value: &impl Serialize, out: &mut Vec<u8>) {
+pub fn cbor(value: &impl Serialize, out: &mut Vec<u8>) {
     ciborium::into_writer(value, out).expect("serialization to memory never fails");
 }

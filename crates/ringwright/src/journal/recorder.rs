@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright_node::{Event, Input, Instant, Node, Output};
+use ringwright_node::{Config, Event, Input, Instant, Node, Output, Stable};
 use tracing::warn;
 
 use super::digest::Digest;
 use super::files::{Command, Files};
-use super::head::{Checkpoint, Continuation, Head, HostEvent, Start};
+use super::head::{Checkpoint, Continuation, Head, Start};
 use super::part::{PartWriter, cbor};
 use crate::Counters;
+use crate::optional::{HostEvent, Recorder};
 
 /// Maximum number of inputs between two checkpoints.
 const CHECKPOINT_INPUTS: u64 = 256;
@@ -104,71 +105,6 @@ impl Journal {
         }
     }
 
-    /// Records the node's start.
-    pub(crate) fn start(&mut self, now: Instant, start: &Start) {
-        self.now = now;
-        self.started = true;
-        if let Some(part) = &mut self.part {
-            part.start(now, start);
-            self.base = part.written();
-        }
-    }
-
-    /// Records an event on the node's host.
-    pub(crate) fn host(&mut self, now: Instant, event: &HostEvent) {
-        self.now = now;
-        if let Some(part) = &mut self.part {
-            part.host(now, event);
-        }
-    }
-
-    /// Called before an input is fed to the node, so that it is recorded even if the node panics.
-    pub(crate) fn begin_input(&mut self, now: Instant, input: &Input) {
-        self.now = now;
-        self.pending = Some((now, input.clone()));
-    }
-
-    /// Called after the input. If the node refused it, nothing changed and it is not recorded.
-    pub(crate) fn end_input(&mut self, accepted: bool) {
-        if let Some((now, input)) = self.pending.take().filter(|_| accepted) {
-            self.reached.inputs += 1;
-            match &mut self.part {
-                Some(part) => part.input(now, &input),
-                None => self.reached.missed += 1,
-            }
-        }
-    }
-
-    /// Adds an output of the node.
-    pub(crate) fn output(&mut self, output: &Output) {
-        self.digest.output(output);
-        self.checkpoint_due |= matches!(
-            output,
-            Output::Event(Event::Regular(_) | Event::Quorum { .. })
-        );
-    }
-
-    /// Called when all outputs of the node have been handled: writes checkpoints and files, and begins parts.
-    pub(crate) fn settle(&mut self, node: Option<&Node>, counters: Counters) {
-        self.counters = counters;
-        if self.part.is_none() {
-            if self.started && self.files.has_room() {
-                self.begin_part(node);
-            }
-            return;
-        }
-        if self.checkpoint_due || self.reached.inputs - self.checkpointed >= CHECKPOINT_INPUTS {
-            self.checkpoint();
-        }
-        self.flush();
-        let written = self.part.as_ref().map_or(0, PartWriter::written);
-        if written.saturating_sub(self.base) >= self.size / PARTS && node.is_some() {
-            self.checkpoint();
-            self.flush();
-            self.begin_part(node);
-        }
-    }
-
     fn checkpoint(&mut self) {
         let (reached, counters) = (self.reached(), self.counters);
         self.checkpointed = self.reached.inputs;
@@ -190,14 +126,81 @@ impl Journal {
             }
         }
     }
+}
 
-    /// Returns true if the journal has ended because of an error.
-    pub(crate) fn is_dead(&self) -> bool {
+impl Recorder for Journal {
+    fn start(&mut self, now: Instant, config: &Config, stable: Stable, seed: u64) {
+        self.now = now;
+        self.started = true;
+        if let Some(part) = &mut self.part {
+            let config = config.clone();
+            part.start(
+                now,
+                &Start {
+                    config,
+                    stable,
+                    seed,
+                },
+            );
+            self.base = part.written();
+        }
+    }
+
+    fn host(&mut self, now: Instant, event: &HostEvent) {
+        self.now = now;
+        if let Some(part) = &mut self.part {
+            part.host(now, event);
+        }
+    }
+
+    fn begin_input(&mut self, now: Instant, input: &Input) {
+        self.now = now;
+        self.pending = Some((now, input.clone()));
+    }
+
+    fn end_input(&mut self, accepted: bool) {
+        if let Some((now, input)) = self.pending.take().filter(|_| accepted) {
+            self.reached.inputs += 1;
+            match &mut self.part {
+                Some(part) => part.input(now, &input),
+                None => self.reached.missed += 1,
+            }
+        }
+    }
+
+    fn output(&mut self, output: &Output) {
+        self.digest.output(output);
+        self.checkpoint_due |= matches!(
+            output,
+            Output::Event(Event::Regular(_) | Event::Quorum { .. })
+        );
+    }
+
+    fn settle(&mut self, node: Option<&Node>, counters: Counters) {
+        self.counters = counters;
+        if self.part.is_none() {
+            if self.started && self.files.has_room() {
+                self.begin_part(node);
+            }
+            return;
+        }
+        if self.checkpoint_due || self.reached.inputs - self.checkpointed >= CHECKPOINT_INPUTS {
+            self.checkpoint();
+        }
+        self.flush();
+        let written = self.part.as_ref().map_or(0, PartWriter::written);
+        if written.saturating_sub(self.base) >= self.size / PARTS && node.is_some() {
+            self.checkpoint();
+            self.flush();
+            self.begin_part(node);
+        }
+    }
+
+    fn is_dead(&self) -> bool {
         self.files.is_dead()
     }
 
-    /// Ends the recording. `settled` is true if all of the node's outputs have been handled.
-    pub(crate) fn end(&mut self, now: Instant, why: &str, settled: bool) {
+    fn end(&mut self, now: Instant, why: &str, settled: bool) {
         self.now = now;
         if settled {
             self.checkpoint();

@@ -12,7 +12,7 @@ use ringwright_replica::File as Id;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::snapshots::{BUFFER, Slot, Writer};
-use super::state::Machine;
+use super::state::DynMachine;
 use crate::files;
 
 const MAGIC: [u8; 8] = *b"rwbackup";
@@ -52,7 +52,7 @@ pub(super) fn write(path: &Path, snapshot: &Slot, id: Id, commands: u64) -> io::
 }
 
 /// Replaces a state by the one in a backup, and returns the number of its commands.
-pub(super) fn read(path: &Path, state: &mut impl Machine) -> io::Result<u64> {
+pub(super) fn read(path: &Path, state: &mut dyn DynMachine) -> io::Result<u64> {
     let file = files::open(path)?.ok_or(io::ErrorKind::NotFound)?;
     let slot = Slot::File(path.to_owned(), file.into(), Arc::new(()));
     let mut words = [[0; 8]; 6];
@@ -66,6 +66,6 @@ pub(super) fn read(path: &Path, state: &mut impl Machine) -> io::Result<u64> {
             "it is no backup of a replica, or a damaged one",
         ));
     }
-    state.load(version, commands, &mut slot.reader(HEADER_LEN, len))?;
+    state.load_snapshot(version, commands, &mut slot.reader(HEADER_LEN, len))?;
     Ok(commands)
 }

@@ -4,6 +4,7 @@ mod backup;
 mod codec;
 mod direct;
 mod error;
+mod handle;
 mod log;
 mod metrics;
 mod open;
@@ -17,27 +18,27 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::future::IntoFuture;
 use std::io;
+use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_replica::Fence;
 pub use ringwright_replica::{Culprit, Failure, Obstacle, Status, Trust};
-use tokio::sync::{Semaphore, mpsc, oneshot, watch};
-use tokio::time::timeout;
+use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
-use crate::{Node, Term};
+use crate::{BoxFuture, Node, Term};
 pub(crate) use error::list;
 pub use error::{ApplyError, OpenError, Waiting};
+use handle::Handle;
+pub(crate) use handle::{Prepared, prepare};
+use state::DynMachine;
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
-use task::{Channels, Request};
 pub(crate) use ties::{Pulse, Ties};
 
-/// The commands of one process that may be under way, in KiB, of which each takes at least one. Further ones wait.
-const ROOM: u32 = 4096;
 /// Default timeout of commands and reads. After the loss of a node, a fast ring recovers in less than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -45,14 +46,45 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 #[must_use]
 #[derive(Debug)]
 pub struct Replication<S> {
-    node: Node,
-    name: String,
+    /// The initial state.
     state: S,
+    /// All that doesn't depend on the type of the state.
+    settings: Settings,
+}
+
+#[derive(Debug)]
+struct Settings {
+    /// The node on whose ring the replica runs.
+    node: Node,
+    /// The replica's name, which is the same on all nodes.
+    name: String,
+    /// The first voters; `None` for those of the cluster.
     among: Option<BTreeSet<u32>>,
+    /// The directory of its files.
     directory: Option<PathBuf>,
+    /// True if it is meant to have no files.
     in_memory: bool,
+    /// The backup to take the initial state from.
     backup: Option<PathBuf>,
+    /// The timeout of commands and reads.
     timeout: Duration,
+}
+
+impl Settings {
+    fn start(
+        self,
+        state: Box<dyn DynMachine>,
+    ) -> BoxFuture<'static, Result<Arc<Handle>, OpenError>> {
+        let span = self.node.span.clone();
+        let start = async move {
+            if self.directory.is_none() && !self.in_memory {
+                return Err(OpenError::NoDirectory);
+            }
+            let prepared = prepare(state, &self.name, self.directory, self.backup).await?;
+            prepared.start(self.node, self.among, self.timeout).await
+        };
+        Box::pin(start.instrument(span))
+    }
 }
 
 impl Node {
@@ -88,16 +120,16 @@ impl Node {
     /// # Errors
     /// When awaited: an [`OpenError`], for example if there is no directory, or the replica runs already.
     pub fn replica<S: Machine>(&self, name: &str, state: S) -> Replication<S> {
-        Replication {
+        let settings = Settings {
             node: self.clone(),
             name: name.to_owned(),
-            state,
             among: None,
             directory: self.directory.as_deref().map(Path::to_owned),
             in_memory: false,
             backup: None,
             timeout: TIMEOUT,
-        }
+        };
+        Replication { state, settings }
     }
 }
 
@@ -108,99 +140,35 @@ impl<S: Machine> Replication<S> {
     /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, it is the nodelist at the first
     /// start; exclude nodes that don't run this program.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
-        self.among = Some(nodes.into_iter().collect());
+        self.settings.among = Some(nodes.into_iter().collect());
         self
     }
 
     /// Stores the replica in this directory. Default: the node's, from [`Builder::store`](crate::Builder::store).
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
-        (self.directory, self.in_memory) = (Some(directory.as_ref().to_owned()), false);
+        (self.settings.directory, self.settings.in_memory) =
+            (Some(directory.as_ref().to_owned()), false);
         self
     }
 
     /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time, and
     /// after that it takes all voters to go on.
     pub fn in_memory(mut self) -> Self {
-        (self.directory, self.in_memory) = (None, true);
+        (self.settings.directory, self.settings.in_memory) = (None, true);
         self
     }
 
     /// Takes the initial state from a [backup](Replica::backup). Do this on one node, at the first start of a cluster whose replicas are
     /// all empty. A node that joins a running cluster gets that one's state instead.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
-        self.backup = Some(backup.as_ref().to_owned());
+        self.settings.backup = Some(backup.as_ref().to_owned());
         self
     }
 
     /// Sets the timeout of commands and reads. Default: 5 s.
     pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.timeout = timeout;
+        self.settings.timeout = timeout;
         self
-    }
-
-    async fn start(self) -> Result<Replica<S>, OpenError> {
-        if self.directory.is_none() && !self.in_memory {
-            return Err(OpenError::NoDirectory);
-        }
-        let prepared = prepare(self.state, &self.name, self.directory, self.backup).await?;
-        prepared.start(self.node, self.among, self.timeout).await
-    }
-}
-
-/// A replica whose files are open, and that still needs a node.
-pub(crate) struct Prepared<S> {
-    name: String,
-    opened: open::Opened<S>,
-    claim: open::Claim,
-}
-
-pub(crate) async fn prepare<S: Machine>(
-    state: S,
-    name: &str,
-    directory: Option<PathBuf>,
-    backup: Option<PathBuf>,
-) -> Result<Prepared<S>, OpenError> {
-    task::group_name(name).map_err(OpenError::Refused)?;
-    let (opened, claim) = open::open(state, name, directory, backup).await?;
-    Ok(Prepared {
-        name: name.into(),
-        opened,
-        claim,
-    })
-}
-
-impl<S: Machine> Prepared<S> {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.opened.log.is_empty()
-    }
-
-    pub(crate) async fn start(
-        self,
-        node: Node,
-        among: Option<BTreeSet<u32>>,
-        timeout: Duration,
-    ) -> Result<Replica<S>, OpenError> {
-        let ((sender, requests), claim) = (mpsc::unbounded_channel(), Arc::new(self.claim));
-        let channels = Channels {
-            requests,
-            changes: watch::Sender::default(),
-            pulse: watch::Sender::default(),
-            end: Arc::default(),
-            claim: Arc::downgrade(&claim),
-        };
-        let handle = Handle {
-            name: self.name,
-            requests: sender,
-            changes: channels.changes.subscribe(),
-            pulse: channels.pulse.subscribe(),
-            end: channels.end.clone(),
-            _claim: claim,
-            room: Arc::new(Semaphore::new(ROOM as usize)),
-            timeout,
-        };
-        let started = task::start(node, &handle.name, (among, timeout), self.opened, channels);
-        started.await.map_err(OpenError::Refused)?;
-        Ok(Replica(Arc::new(handle)))
     }
 }
 
@@ -209,29 +177,17 @@ impl<S: Machine> IntoFuture for Replication<S> {
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        let span = self.node.span.clone();
-        Box::pin(self.start().instrument(span))
+        let started = self.settings.start(Box::new(self.state));
+        Box::pin(async { started.await.map(Replica::typed) })
     }
 }
 
 /// A handle to this node's replica. Clones refer to the same one; it ends when the last is dropped.
-pub struct Replica<S: Machine>(Arc<Handle<S>>);
-
-struct Handle<S> {
-    name: String,
-    requests: mpsc::UnboundedSender<Request<S>>,
-    changes: watch::Receiver<u64>,
-    pulse: watch::Receiver<Pulse>,
-    /// Why the task has ended.
-    end: Arc<OnceLock<String>>,
-    _claim: Arc<open::Claim>,
-    room: Arc<Semaphore>,
-    timeout: Duration,
-}
+pub struct Replica<S: Machine>(Arc<Handle>, PhantomData<fn() -> S>);
 
 impl<S: Machine> Clone for Replica<S> {
     fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
+        Self::typed(Arc::clone(&self.0))
     }
 }
 
@@ -270,6 +226,11 @@ impl fmt::Display for Forced {
 }
 
 impl<S: Machine> Replica<S> {
+    /// Wraps the handle of a replica whose state is an `S`.
+    pub(crate) fn typed(handle: Arc<Handle>) -> Self {
+        Self(handle, PhantomData)
+    }
+
     /// Applies a command on all replicas, once, and returns its reply when it is committed.
     ///
     /// # Errors
@@ -297,35 +258,8 @@ impl<S: Machine> Replica<S> {
         fence: Option<Fence>,
     ) -> Result<S::Reply, ApplyError> {
         let command = codec::encode(&command).ok_or(ApplyError::Unreadable)?;
-        let share = u32::try_from(command.len() >> 10).map_or(ROOM, |it| it.clamp(1, ROOM));
-        let room = match self.0.room.clone().try_acquire_many_owned(share) {
-            Ok(room) => room,
-            Err(_) => Box::pin(self.wait_for_room(share)).await?,
-        };
-        let reply = self
-            .ask(|reply| Request::Apply {
-                command,
-                fence,
-                reply,
-                room,
-            })
-            .await??;
+        let reply = self.0.apply(command, fence).await?;
         postcard::from_bytes(&reply).map_err(|_| ApplyError::Unreadable)
-    }
-
-    async fn wait_for_room(
-        &self,
-        share: u32,
-    ) -> Result<tokio::sync::OwnedSemaphorePermit, ApplyError> {
-        match timeout(
-            self.0.timeout,
-            self.0.room.clone().acquire_many_owned(share),
-        )
-        .await
-        {
-            Ok(Ok(room)) => Ok(room),
-            _ => Err(ApplyError::Unavailable(self.status().await?.into())),
-        }
     }
 
     /// Reads the state once this node has every command that was acknowledged before, on any node. While nothing changes, this asks a
@@ -357,8 +291,7 @@ impl<S: Machine> Replica<S> {
     /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] if the replica has the
     /// cluster's voters, and this node isn't one: use [`Node::add_peer`].
     pub async fn add(&self, node: u32) -> Result<(), ApplyError> {
-        self.ask(|reply| Request::ChangeVoter(node, true, reply))
-            .await?
+        self.0.change_voter(node, true).await
     }
 
     /// Removes a voter, for example because its machine is gone for good.
@@ -367,8 +300,7 @@ impl<S: Machine> Replica<S> {
     /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter, and
     /// for one of the cluster's if the replica has those: use [`Node::remove_peer`].
     pub async fn remove(&self, node: u32) -> Result<(), ApplyError> {
-        self.ask(|reply| Request::ChangeVoter(node, false, reply))
-            .await?
+        self.0.change_voter(node, false).await
     }
 
     /// Goes on with these voters, after a majority is gone for good or too many logs are damaged. They take the most complete log on this
@@ -378,9 +310,7 @@ impl<S: Machine> Replica<S> {
     /// [`ApplyError::Refused`] while a majority is there, or if one of the new voters isn't; [`ApplyError::Unknown`] after the timeout.
     pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
         let voters: BTreeSet<u32> = voters.into_iter().collect();
-        let (commands, earlier) = self
-            .ask(|reply| Request::Force(voters.clone(), reply))
-            .await??;
+        let (commands, earlier) = self.0.force(voters.clone()).await?;
         let shut_out = &earlier - &voters;
         Ok(Forced { commands, shut_out })
     }
@@ -391,10 +321,7 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     /// If the snapshot or the file can't be written, or the replica ends. An earlier file at this path then stays as it is.
     pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
-        let path = path.as_ref().to_owned();
-        self.ask(|reply| Request::Backup(path, reply))
-            .await
-            .map_err(io::Error::other)?
+        self.0.backup(path.as_ref().to_owned()).await
     }
 
     /// Returns the voters, who is awaited, how far each is, and what is wrong.
@@ -402,7 +329,7 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     /// [`ApplyError::Ended`], with the reason.
     pub async fn status(&self) -> Result<Status, ApplyError> {
-        self.ask(Request::Status).await
+        self.0.status().await
     }
 
     /// Returns the [status](Replica::status) in the text format of Prometheus, as gauges whose names begin with `ringwright_replica_`.
@@ -424,39 +351,23 @@ impl<S: Machine> Replica<S> {
         read: impl FnOnce(&S) -> T + Send + 'static,
         linearizable: bool,
     ) -> Result<T, ApplyError> {
-        let request = |reply: oneshot::Sender<_>| Request::Query {
-            query: Box::new(move |state| {
-                // The caller may be gone.
-                let _ =
-                    reply.send(state.map(|state| catch_unwind(AssertUnwindSafe(|| read(state)))));
-            }),
-            linearizable,
-        };
-        // The closure's panic belongs to its caller, not to the replica's task.
-        Ok(self
-            .ask(request)
-            .await??
-            .unwrap_or_else(|panic| resume_unwind(panic)))
-    }
-
-    async fn ask<T>(
-        &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Request<S>,
-    ) -> Result<T, ApplyError> {
         let (reply, answer) = oneshot::channel();
-        // If the task has ended, so has the answer.
-        let _ = self.0.requests.send(request(reply));
-        answer
+        let query = move |state: Result<&dyn DynMachine, ApplyError>| {
+            let result =
+                state.map(|state| catch_unwind(AssertUnwindSafe(|| read(state.as_type()))));
+            // The caller may be gone.
+            let _ = reply.send(result);
+        };
+        self.0.query(Box::new(query), linearizable);
+        let result = answer
             .await
-            .map_err(|_| ApplyError::Ended(self.why_ended()))
+            .map_err(|_| ApplyError::Ended(self.why_ended()))??;
+        // The closure's panic belongs to its caller, not to the replica's task.
+        Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
     pub(crate) fn why_ended(&self) -> String {
-        self.0
-            .end
-            .get()
-            .map_or("its task was ended", String::as_str)
-            .to_owned()
+        self.0.why_ended()
     }
 
     pub(crate) fn pulse(&self) -> watch::Receiver<Pulse> {

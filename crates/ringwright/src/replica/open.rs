@@ -13,7 +13,7 @@ use super::backup;
 use super::error::OpenError;
 use super::log::LogFile;
 use super::snapshots::Snapshots;
-use super::state::{Job, Machine};
+use super::state::{DynMachine, Job};
 use crate::files::{self, Lock};
 use crate::host;
 
@@ -37,8 +37,8 @@ impl Claim {
 }
 
 /// A replica before it joins the others.
-pub(super) struct Opened<S> {
-    pub(super) state: S,
+pub(super) struct Opened {
+    pub(super) state: Box<dyn DynMachine>,
     /// The number of commands that the state has, if the log has no snapshot; and that its own store has.
     pub(super) commands: u64,
     pub(super) stored: u64,
@@ -101,12 +101,12 @@ async fn lock(directory: &Path, log: &Path) -> Result<(Claim, Lock), OpenError> 
     }
 }
 
-pub(super) async fn open<S: Machine>(
-    state: S,
+pub(super) async fn open(
+    state: Box<dyn DynMachine>,
     name: &str,
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
-) -> Result<(Opened<S>, Claim), OpenError> {
+) -> Result<(Opened, Claim), OpenError> {
     let (mut place, mut claim) = (None, Claim::default());
     if let Some(directory) = directory {
         let path = log_path(&directory, name);
@@ -115,7 +115,7 @@ pub(super) async fn open<S: Machine>(
     }
     let opened = host::on_disk(move || {
         let mut opened = Opened {
-            stored: state.stored().map_err(OpenError::State)?,
+            stored: state.stored_index().map_err(OpenError::State)?,
             state,
             commands: 0,
             log: Log::default(),
@@ -136,7 +136,7 @@ pub(super) async fn open<S: Machine>(
     Ok((opened.await.map_err(OpenError::State)??, claim))
 }
 
-impl<S: Machine> Opened<S> {
+impl Opened {
     fn read(&mut self, path: &Path, lock: &Lock) -> io::Result<()> {
         let (file, mut log, trust) = LogFile::open(path.to_owned(), lock.clone())?;
         let mark = path.with_extension(STRANGER);
@@ -159,7 +159,7 @@ impl<S: Machine> Opened<S> {
             Some((Some(id), _)) if self.snapshots.get(id).is_none() => {
                 Some("its snapshot is missing or damaged")
             }
-            Some((None, commands)) if S::HAS_OWN_STORE && self.stored < commands => {
+            Some((None, commands)) if self.state.has_own_store() && self.stored < commands => {
                 Some("its store has lost commands")
             }
             _ => None,
@@ -187,7 +187,7 @@ impl<S: Machine> Opened<S> {
     }
 
     fn load(&mut self, backup: Option<PathBuf>) -> Result<(), OpenError> {
-        let state = &mut self.state;
+        let state = &mut *self.state;
         // Without an entry, the next term begins with a first state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
         match (backup, snapshot) {
@@ -198,10 +198,10 @@ impl<S: Machine> Opened<S> {
             (None, Some((Some(id), commands))) => {
                 let slot = self.snapshots.get(id).expect("it was found");
                 state
-                    .load(id.version, commands, &mut slot.reader(0, id.len))
+                    .load_snapshot(id.version, commands, &mut slot.reader(0, id.len))
                     .map_err(OpenError::State)?;
             }
-            (None, Some((None, _))) if !S::HAS_OWN_STORE => {
+            (None, Some((None, _))) if !state.has_own_store() => {
                 return Err(OpenError::State(io::Error::other(
                     "the log belongs to a `Storage`, not to a `State`",
                 )));
@@ -216,22 +216,22 @@ impl<S: Machine> Opened<S> {
             self.log.forget_snapshot();
             self.needs_whole_log = true;
         }
-        self.stored = self.state.stored().map_err(OpenError::State)?;
+        self.stored = self.state.stored_index().map_err(OpenError::State)?;
         Ok(())
     }
 }
 
-fn check_encoding<S: Machine>(state: &mut S) -> io::Result<()> {
-    if S::HAS_OWN_STORE {
+fn check_encoding(state: &mut dyn DynMachine) -> io::Result<()> {
+    if state.has_own_store() {
         return Ok(());
     }
     let mut bytes = Vec::new();
-    state.save(false)?(
+    state.begin_snapshot(false)?(
         Job {
             needs_file: true,
             last: None,
         },
         &mut bytes,
     )?;
-    S::check(&mut &bytes[..])
+    state.snapshot_check()(&mut &bytes[..])
 }

@@ -1,5 +1,6 @@
 //! A program replicates a [`State`] in memory, or a [`Storage`] of its own.
 
+use std::any::Any;
 use std::io::{self, Read, Write};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -154,7 +155,7 @@ pub struct Job<'a> {
 }
 
 /// Writes a snapshot.
-type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
+pub(crate) type Save = Box<dyn FnOnce(Job<'_>, &mut dyn Write) -> io::Result<()> + Send>;
 
 /// Implemented by each [`State`], and by [`Stored`].
 pub trait Machine: Send + Sized + 'static {
@@ -223,14 +224,8 @@ impl<S: State> Machine for S {
                 return to.write_all(&bytes);
             };
             // The state itself can't wait that long, and can't be cloned. So a copy is made from the last snapshot and the log.
-            let mut copy = Typed::new(decode::<S>(version, last)?, 0);
-            let replayed = compaction.replay(&mut copy);
-            replayed.map_err(|_| {
-                io::Error::other(
-                    "a command has failed the second time: `apply` isn't deterministic",
-                )
-            })?;
-            codec::write(&copy.state.expect("the copy has its state"), to)
+            let copy = replay(Box::new(decode::<S>(version, last)?), compaction)?;
+            codec::write(copy.as_type::<S>(), to)
         }))
     }
 
@@ -292,10 +287,117 @@ impl<S: Storage> Machine for Stored<S> {
     }
 }
 
-/// Adapts a program's state to encoded commands.
-pub(super) struct Typed<S> {
+/// A [`Machine`] as a trait object, with commands and replies as bytes.
+///
+/// The replica's task and its protocol use only this trait. So they are compiled once, in this crate, and not for each type of state in
+/// the program that has it.
+pub(crate) trait DynMachine: Any + Send {
+    /// Returns the version of its snapshots.
+    fn format(&self) -> u32;
+
+    /// Returns true for a [`Storage`], and false for a [`State`].
+    fn has_own_store(&self) -> bool;
+
+    /// Applies a command, and returns its reply, its store's error, or its panic; `None` if the command can't be decoded.
+    fn execute_encoded(
+        &mut self,
+        index: u64,
+        command: &[u8],
+    ) -> Option<std::thread::Result<io::Result<Vec<u8>>>>;
+
+    /// See [`Machine::stored`].
+    fn stored_index(&self) -> io::Result<u64>;
+
+    /// See [`Machine::save`].
+    fn begin_snapshot(&mut self, has_last: bool) -> io::Result<Save>;
+
+    /// Returns [`Machine::check`], which another thread calls without the state.
+    fn snapshot_check(&self) -> fn(&mut dyn Read) -> io::Result<()>;
+
+    /// Replaces the state by a snapshot of this version, which has this number of commands.
+    fn load_snapshot(
+        &mut self,
+        version: u32,
+        commands: u64,
+        snapshot: &mut dyn Read,
+    ) -> io::Result<()>;
+
+    /// Returns a digest of the state, if it is small enough.
+    fn digest(&self) -> Option<u64>;
+}
+
+impl<S: Machine> DynMachine for S {
+    fn format(&self) -> u32 {
+        S::FORMAT
+    }
+
+    fn has_own_store(&self) -> bool {
+        S::HAS_OWN_STORE
+    }
+
+    fn execute_encoded(
+        &mut self,
+        index: u64,
+        command: &[u8],
+    ) -> Option<std::thread::Result<io::Result<Vec<u8>>>> {
+        let Ok((command, [])) = postcard::take_from_bytes(command) else {
+            return None;
+        };
+        let encode = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
+        Some(catch_unwind(AssertUnwindSafe(|| {
+            self.execute(index, command).map(encode)
+        })))
+    }
+
+    fn stored_index(&self) -> io::Result<u64> {
+        self.stored()
+    }
+
+    fn begin_snapshot(&mut self, has_last: bool) -> io::Result<Save> {
+        self.save(has_last)
+    }
+
+    fn snapshot_check(&self) -> fn(&mut dyn Read) -> io::Result<()> {
+        S::check
+    }
+
+    fn load_snapshot(
+        &mut self,
+        version: u32,
+        commands: u64,
+        snapshot: &mut dyn Read,
+    ) -> io::Result<()> {
+        self.load(version, commands, snapshot)
+    }
+
+    fn digest(&self) -> Option<u64> {
+        self.state_digest()
+    }
+}
+
+impl dyn DynMachine {
+    /// Returns the state as the type that it was created with.
+    pub(super) fn as_type<S: Machine>(&self) -> &S {
+        let state: &dyn Any = self;
+        state
+            .downcast_ref()
+            .expect("a replica keeps the type of its state")
+    }
+}
+
+/// Applies the commands since the last snapshot to a copy of that snapshot.
+fn replay(copy: Box<dyn DynMachine>, compaction: Compaction) -> io::Result<Box<dyn DynMachine>> {
+    let mut copy = Applier::new(copy, 0);
+    compaction.replay(&mut copy).map_err(|_| {
+        io::Error::other("a command has failed the second time: `apply` isn't deterministic")
+    })?;
+    Ok(copy.state.expect("the copy has its state"))
+}
+
+/// Applies the protocol's commands to a program's state, and remembers why one has failed.
+pub(super) struct Applier {
     /// `None` while another thread loads it.
-    pub(super) state: Option<S>,
+    pub(super) state: Option<Box<dyn DynMachine>>,
     /// The index of the last command that its own store had when it was opened.
     pub(super) stored: u64,
     /// True once a command could not be decoded.
@@ -304,8 +406,8 @@ pub(super) struct Typed<S> {
     pub(super) failure: String,
 }
 
-impl<S> Typed<S> {
-    pub(super) fn new(state: S, stored: u64) -> Self {
+impl Applier {
+    pub(super) fn new(state: Box<dyn DynMachine>, stored: u64) -> Self {
         Self {
             state: Some(state),
             stored,
@@ -315,20 +417,17 @@ impl<S> Typed<S> {
     }
 }
 
-impl<S: Machine> ringwright_replica::State for Typed<S> {
+impl ringwright_replica::State for Applier {
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
         if index <= self.stored {
             return Ok(None);
         }
         let state = self.state.as_mut().ok_or(Failure::Transient)?;
-        let Ok((command, [])) = postcard::take_from_bytes(command) else {
+        let Some(outcome) = state.execute_encoded(index, command) else {
             self.is_unreadable = true;
             return Err(Failure::Transient);
         };
-        let reply = |reply| postcard::to_allocvec(&reply).unwrap_or_default();
-        let (text, failure) = match catch_unwind(AssertUnwindSafe(|| {
-            state.execute(index, command).map(reply)
-        })) {
+        let (text, failure) = match outcome {
             Ok(Ok(reply)) => return Ok(Some(reply)),
             Ok(Err(error)) => (error.to_string(), Failure::Transient),
             Err(panic) => {
@@ -342,6 +441,6 @@ impl<S: Machine> ringwright_replica::State for Typed<S> {
     }
 
     fn digest(&mut self) -> Option<u64> {
-        self.state.as_ref()?.state_digest()
+        self.state.as_ref()?.digest()
     }
 }

@@ -10,15 +10,16 @@ use std::io;
 
 use ringwright_node::manager::{Change, Event, Input, Output};
 use ringwright_node::{Config, NodeEntry};
-use tokio::sync::Mutex;
 
 pub use executor::{Executor, NoExecutor};
 
-use crate::Store;
 use crate::clock::Clock;
 use crate::feed::{Feed, NodeEvent};
 use crate::log::Log;
+use crate::optional::ResourceRunner;
 use crate::request::ChangeReply;
+use crate::store::SharedStore;
+use crate::{BoxFuture, Store};
 use jobs::Jobs;
 use saver::ConfigSaver;
 
@@ -50,37 +51,31 @@ impl<E: Executor> Resources<E> {
             last_change: 0,
         }
     }
+}
 
-    /// Returns the manager's next input; pending while nothing is in progress. Cancel safe.
-    pub(crate) async fn next(&mut self, store: &Mutex<impl Store>) -> Input {
-        tokio::select! {
-            biased;
-            job = self.jobs.next() => job,
-            stored = self.saver.saved(store) => stored,
-        }
+impl<E: Executor> ResourceRunner for Resources<E> {
+    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Input> {
+        Box::pin(async {
+            tokio::select! {
+                biased;
+                job = self.jobs.next() => job,
+                stored = self.saver.saved(store) => stored,
+            }
+        })
     }
 
-    /// Passes the current nodelist to the executor.
-    pub(crate) fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
+    fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
         self.jobs.set_nodes(nodes);
     }
 
-    /// Returns the manager's input for a change; `reply` gets the answer.
-    pub(crate) fn change(&mut self, change: Change, reply: ChangeReply) -> Input {
+    fn change(&mut self, change: Change, reply: ChangeReply) -> Input {
         self.last_change += 1;
         let id = self.last_change;
         self.changes.insert(id, reply);
         Input::Change { id, change }
     }
 
-    /// Handles an output of the manager.
-    pub(crate) fn handle_output(
-        &mut self,
-        clock: Clock,
-        log: &mut Log,
-        feed: &Feed,
-        output: Output,
-    ) {
+    fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: Output) {
         match output {
             Output::Store(base) => self.saver.save(base),
             Output::Act(action) => self.jobs.act(clock, action),

@@ -2,18 +2,16 @@
 
 use std::future::pending;
 use std::io;
-use std::pin::Pin;
 use std::time::Duration;
 
 use ringwright_node::manager::{ConfigMark, Input, StoredCib};
-use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 
-use crate::Store;
-use crate::store::STORE_PAUSES;
+use crate::BoxFuture;
+use crate::store::{STORE_PAUSES, SharedStore};
 
-type Saving = Pin<Box<dyn Future<Output = io::Result<()>> + Send>>;
+type Saving = BoxFuture<'static, io::Result<()>>;
 
 /// Saves one configuration at a time, and skips all but the last of the pending ones.
 #[derive(Default)]
@@ -32,7 +30,7 @@ impl ConfigSaver {
 
     /// Saves pending configurations, and returns the node's input when one is saved; pending while there is nothing to save. Cancel
     /// safe.
-    pub(crate) async fn saved(&mut self, store: &Mutex<impl Store>) -> Input {
+    pub(crate) async fn saved(&mut self, store: &SharedStore) -> Input {
         loop {
             let Some((_, saving)) = &mut self.saving else {
                 self.begin(store).await;
@@ -49,7 +47,7 @@ impl ConfigSaver {
         }
     }
 
-    async fn begin(&mut self, store: &Mutex<impl Store>) {
+    async fn begin(&mut self, store: &SharedStore) {
         if self.next.is_none() {
             return pending().await;
         }
@@ -62,8 +60,8 @@ impl ConfigSaver {
             return pending().await;
         };
         if let Some(base) = self.next.take() {
-            let saving = store.save_base(base.clone());
-            self.saving = Some((base, Box::pin(saving)));
+            let saving = store.save_cib(base.clone());
+            self.saving = Some((base, saving));
         }
     }
 

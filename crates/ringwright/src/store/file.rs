@@ -3,12 +3,15 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+#[cfg(feature = "resources")]
 use ringwright_node::manager::StoredCib;
 use ringwright_node::ring::RING_SEQ_MAX;
 use ringwright_node::{NodeId, Stable};
 
+use super::Store;
+#[cfg(feature = "resources")]
+use super::base;
 use super::number::Number;
-use super::{Store, base};
 use crate::{files, host};
 
 /// Stores state in corosync's files in a directory (`system.state_dir`, by default `/var/lib/corosync`):
@@ -44,6 +47,7 @@ impl FileStore {
     pub fn open(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
         let directory = directory.into();
         files::open_directory(&directory)?;
+        #[cfg(feature = "resources")]
         if host::simulated().is_none() {
             base::restrict(&directory);
         }
@@ -93,10 +97,12 @@ impl Store for FileStore {
         Ok(())
     }
 
+    #[cfg(feature = "resources")]
     fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
         base::load(&self.directory)
     }
 
+    #[cfg(feature = "resources")]
     fn save_base(
         &mut self,
         base: StoredCib,

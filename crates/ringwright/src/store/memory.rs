@@ -1,32 +1,42 @@
 //! State that lives as long as the process, for tests and simulations.
 
-use std::future::ready;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ringwright_node::Stable;
+#[cfg(feature = "resources")]
 use ringwright_node::manager::StoredCib;
 
 use super::Store;
 
 /// Keeps the state in memory; clones share it, so that a node can be restarted with it.
 #[derive(Clone, Debug, Default)]
-pub struct MemoryStore(Arc<Mutex<(Stable, Option<StoredCib>)>>);
+pub struct MemoryStore(Arc<Mutex<Saved>>);
+
+#[derive(Debug, Default)]
+struct Saved {
+    /// The ring's state.
+    stable: Stable,
+    /// The resource configuration, if one was saved.
+    #[cfg(feature = "resources")]
+    base: Option<StoredCib>,
+}
 
 impl MemoryStore {
     /// Returns the last saved state.
     #[must_use]
     pub fn stable(&self) -> Stable {
-        self.saved().0
+        self.saved().stable
     }
 
     /// Returns the last saved resource configuration.
+    #[cfg(feature = "resources")]
     #[must_use]
     pub fn base(&self) -> Option<StoredCib> {
-        self.saved().1.clone()
+        self.saved().base.clone()
     }
 
-    fn saved(&self) -> MutexGuard<'_, (Stable, Option<StoredCib>)> {
+    fn saved(&self) -> MutexGuard<'_, Saved> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -37,19 +47,21 @@ impl Store for MemoryStore {
     }
 
     async fn save(&mut self, stable: Stable) -> io::Result<()> {
-        self.saved().0 = stable;
+        self.saved().stable = stable;
         Ok(())
     }
 
+    #[cfg(feature = "resources")]
     fn load_base(&mut self) -> io::Result<Option<StoredCib>> {
         Ok(self.base())
     }
 
+    #[cfg(feature = "resources")]
     fn save_base(
         &mut self,
         base: StoredCib,
     ) -> impl Future<Output = io::Result<()>> + Send + 'static {
-        self.saved().1 = Some(base);
-        ready(Ok(()))
+        self.saved().base = Some(base);
+        std::future::ready(Ok(()))
     }
 }

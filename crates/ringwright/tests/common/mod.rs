@@ -1,7 +1,5 @@
 //! Nodes over real UDP on loopback addresses.
 
-#![allow(dead_code, reason = "each test file uses a part")]
-
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -22,6 +20,15 @@ use tokio::sync::{Notify, watch};
 /// Maximum duration of a test, only reached if something is broken.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);
 
+/// Returns an address in 127.0.0.0/8 for a host number below 2048, which no other test may use.
+///
+/// The numbers below 512 belong to [`Cluster`]. The address includes the process id, which keeps concurrent runs apart.
+pub(crate) fn loopback(host: u16) -> Ipv4Addr {
+    let [low, high, ..] = std::process::id().to_le_bytes();
+    let [last, block] = host.to_le_bytes();
+    Ipv4Addr::new(127, high ^ (block << 5), low, last)
+}
+
 /// Three nodes that can be started.
 pub(crate) struct Cluster {
     test: u8,
@@ -29,7 +36,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// `test` must be unique within a file, so that tests use different addresses.
+    /// `test` must be unique and at most 50, so that tests use different addresses.
     pub(crate) fn of_test(test: u8) -> Self {
         let keys = TimingKeys {
             token: Some(1000),
@@ -42,8 +49,7 @@ impl Cluster {
 
     /// Returns an address in 127.0.0.0/8 that no other test or concurrent run uses.
     pub(crate) fn address(&self, node: u8) -> IpAddr {
-        let [low, high, ..] = std::process::id().to_le_bytes();
-        Ipv4Addr::new(127, high, low, self.test * 10 + node).into()
+        loopback(u16::from(self.test) * 10 + u16::from(node)).into()
     }
 
     pub(crate) fn udp(&self, me: u8) -> Udp {

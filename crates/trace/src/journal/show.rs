@@ -2,9 +2,9 @@
 
 use std::io::{self, Write};
 
+use super::replay::Outcome;
 use anstyle::{AnsiColor, Style};
 use jiff::civil::Date;
-use ringwright::journal::Outcome;
 use serde_json::{Value, json};
 
 use super::entry::{Entry, Severity};

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ringwright::journal::{
-    Checkpoint, Difference, HostEvent, Outcome, Position, ReplayEvent, ReplayStep, Start, replay,
-};
+use super::replay::{Difference, Outcome, Position, ReplayEvent, ReplayStep, replay};
+use ringwright::journal::{Checkpoint, HostEvent, Start};
 use ringwright_node::Node;
 use serde_json::{Value, json};
 

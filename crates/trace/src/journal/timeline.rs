@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use ringwright::journal::{HostEvent, ReplayEvent, ReplayStep, Start, replay};
+use super::replay::{ReplayEvent, ReplayStep, replay};
+use ringwright::journal::{HostEvent, Start};
 use ringwright_node::ring::{self, Configuration, PhaseName};
 use ringwright_node::{Event, Input, Instant, Node, NodeId, Output, QuorumCall};
 use ringwright_sims::script::Store;

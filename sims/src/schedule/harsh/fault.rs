@@ -7,8 +7,8 @@ use std::time::Duration;
 use ringwright_node::{Instant, NodeId};
 
 use super::world::{SMALLER, WHOLE, World};
+use crate::Rng;
 use crate::implementation::Implementation;
-use crate::rng::Rng;
 use crate::script::{Link, Script, Store, Verb};
 
 /// A key that the cluster doesn't have.

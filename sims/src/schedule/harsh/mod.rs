@@ -13,8 +13,8 @@ use ringwright_node::ring::FailureDetection;
 use ringwright_node::{Instant, NodeId};
 
 use super::{Plan, Service};
+use crate::Rng;
 use crate::check::healthy::Healthy;
-use crate::rng::Rng;
 use crate::script::{Script, Store, Verb};
 use fault::{Draft, Fault};
 use world::World;

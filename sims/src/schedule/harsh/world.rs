@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ringwright_node::NodeId;
 
-use crate::rng::Rng;
+use crate::Rng;
 use crate::schedule::conf;
 use crate::script::Link;
 use crate::settings::Settings;

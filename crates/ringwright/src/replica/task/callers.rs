@@ -11,13 +11,13 @@ use tracing::warn;
 
 use super::Task;
 use crate::replica::error::{ApplyError, Waiting, list};
-use crate::replica::state::Machine;
+use crate::replica::state::DynMachine;
 
 type Reply<T> = oneshot::Sender<Result<T, ApplyError>>;
-type Query<S> = Box<dyn FnOnce(Result<&S, ApplyError>) + Send>;
+pub(in crate::replica) type Query = Box<dyn FnOnce(Result<&dyn DynMachine, ApplyError>) + Send>;
 
 /// A caller's request.
-pub(in crate::replica) enum Request<S> {
+pub(in crate::replica) enum Request {
     Apply {
         command: Vec<u8>,
         fence: Option<Fence>,
@@ -26,7 +26,7 @@ pub(in crate::replica) enum Request<S> {
         room: OwnedSemaphorePermit,
     },
     Query {
-        query: Query<S>,
+        query: Query,
         /// Wait for every command acknowledged before.
         linearizable: bool,
     },
@@ -54,23 +54,23 @@ struct Force {
 }
 
 /// All calls have the same timeout, so each queue is in the order of its deadlines. A caller may be gone, so replies may fail.
-pub(super) struct Callers<S> {
+pub(super) struct Callers {
     timeout: Duration,
     commands: VecDeque<Command>,
     /// The room of commands that have timed out, but are still under way.
     abandoned: VecDeque<(u64, OwnedSemaphorePermit)>,
     /// Reads that wait for a majority, by number, and the last number.
-    reads: BTreeMap<u64, (Duration, Query<S>)>,
+    reads: BTreeMap<u64, (Duration, Query)>,
     last_read: u64,
     /// The last one that the replica has. Later ones wait for this node's fences.
     started_read: u64,
     /// Queries that only wait for the state.
-    queries: Vec<(Duration, Query<S>)>,
+    queries: Vec<(Duration, Query)>,
     changes: Vec<(Duration, u32, bool, Reply<()>)>,
     force: Option<Force>,
 }
 
-impl<S> Callers<S> {
+impl Callers {
     pub(super) fn new(timeout: Duration) -> Self {
         Self {
             timeout,
@@ -126,8 +126,8 @@ impl<S> Callers<S> {
     }
 }
 
-impl<S: Machine> Task<S> {
-    pub(super) fn on_request(&mut self, now: Duration, request: Request<S>) {
+impl Task {
+    pub(super) fn on_request(&mut self, now: Duration, request: Request) {
         if let Request::Apply { .. }
         | Request::Query {
             linearizable: true, ..
@@ -247,7 +247,7 @@ impl<S: Machine> Task<S> {
 
     pub(super) fn on_read(&mut self, number: u64) {
         if let Some((_, query)) = self.callers.reads.remove(&number) {
-            let state = self.replica.state().and_then(|it| it.state.as_ref());
+            let state = self.replica.state().and_then(|it| it.state.as_deref());
             query(Ok(
                 state.expect("a replica only grants reads of a state that it has")
             ));
@@ -268,7 +268,7 @@ impl<S: Machine> Task<S> {
         if let Some(state) = self
             .replica
             .state()
-            .and_then(|it| it.state.as_ref())
+            .and_then(|it| it.state.as_deref())
             .filter(|_| !self.is_damaged)
         {
             for (_, query) in callers.queries.drain(..) {

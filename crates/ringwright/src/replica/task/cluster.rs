@@ -9,7 +9,6 @@ use tracing::info;
 
 use super::Task;
 use crate::replica::error::list;
-use crate::replica::state::Machine;
 use crate::replica::ties::{Pulse, Ties, Voters};
 
 pub(super) struct Cluster {
@@ -67,7 +66,7 @@ impl Cluster {
     }
 }
 
-impl<S: Machine> Task<S> {
+impl Task {
     pub(super) fn follow_cluster(&mut self) {
         if let Some(Voters { nodes, is_agreed }) = self.cluster.voters() {
             self.replica.set_first_voters(self.now(), &nodes);

@@ -16,20 +16,20 @@ use super::{Flow, RETRY_INTERVAL, Task};
 use crate::replica::backup;
 use crate::replica::log::LogFile;
 use crate::replica::snapshots::{Slot, Snapshots, Writer};
-use crate::replica::state::{Job, Machine};
+use crate::replica::state::{DynMachine, Job};
 use crate::{files, host};
 
 /// A state whose last snapshot had at most this many bytes is encoded at once, which takes less than making a copy.
 const SMALL: u64 = 1 << 20;
 
 /// A job that has ended.
-pub(super) enum Done<S> {
+pub(super) enum Done {
     /// The number of the last record, or the records that could not be stored.
     Saved(LogFile, Result<u64, (io::Error, Vec<Record>)>),
     /// The new snapshot, and the last one if it has turned out to be damaged.
     Compacted(io::Result<Option<(Id, Arc<Slot>)>>, Option<Id>),
     /// The state, and the number of commands in its own store; `None` if the file is damaged.
-    Loaded(S, Id, io::Result<Option<u64>>),
+    Loaded(Box<dyn DynMachine>, Id, io::Result<Option<u64>>),
     PartRead(Part, io::Result<Vec<u8>>),
     PartWritten(Id, io::Result<Writer>),
     /// A snapshot, and true if it still has its checksum.
@@ -39,8 +39,8 @@ pub(super) enum Done<S> {
     Panicked(String),
 }
 
-pub(super) struct Jobs<S> {
-    running: JoinSet<Done<S>>,
+pub(super) struct Jobs {
+    running: JoinSet<Done>,
     builder: Option<std::sync::mpsc::Sender<Box<dyn FnOnce() + Send>>>,
     in_memory: bool,
     /// The log's file, unless it is being written.
@@ -62,7 +62,7 @@ pub(super) struct Jobs<S> {
     pub(super) backups: Vec<(PathBuf, oneshot::Sender<io::Result<u64>>)>,
 }
 
-impl<S: Machine> Jobs<S> {
+impl Jobs {
     pub(super) fn new(file: Option<LogFile>, first: Option<Record>, snapshots: Snapshots) -> Self {
         Self {
             running: JoinSet::new(),
@@ -81,7 +81,7 @@ impl<S: Machine> Jobs<S> {
         }
     }
 
-    fn spawn(&mut self, job: impl FnOnce() -> Done<S> + Send + 'static) {
+    fn spawn(&mut self, job: impl FnOnce() -> Done + Send + 'static) {
         if host::simulated().is_none() {
             self.running.spawn_blocking(job);
             return;
@@ -95,7 +95,7 @@ impl<S: Machine> Jobs<S> {
     }
 
     /// Runs a job that builds a state. All of these share a thread, because the allocator keeps freed memory apart for each thread.
-    fn spawn_large(&mut self, job: impl FnOnce() -> Done<S> + Send + 'static) {
+    fn spawn_large(&mut self, job: impl FnOnce() -> Done + Send + 'static) {
         if host::simulated().is_some() {
             return self.spawn(job);
         }
@@ -121,7 +121,7 @@ impl<S: Machine> Jobs<S> {
     }
 
     /// Waits for a job. Cancel safe.
-    pub(super) async fn next(&mut self) -> Done<S> {
+    pub(super) async fn next(&mut self) -> Done {
         match self.running.join_next().await {
             Some(done) => done.unwrap_or_else(|error| Done::Panicked(error.to_string())),
             None => std::future::pending().await,
@@ -193,7 +193,7 @@ impl<S: Machine> Jobs<S> {
     }
 }
 
-impl<S: Machine> Task<S> {
+impl Task {
     pub(super) fn save(&mut self, id: u64, record: Record) {
         let jobs = &mut self.jobs;
         if jobs.in_memory {
@@ -216,12 +216,13 @@ impl<S: Machine> Task<S> {
         else {
             return self.replica.on_compacted(self.clock.elapsed(), Err(()));
         };
-        let is_copied = |id: &Id| id.len > SMALL && !S::HAS_OWN_STORE && !jobs.is_copy_useless;
+        let is_copied = |id: &Id| id.len > SMALL && !state.has_own_store() && !jobs.is_copy_useless;
         let last = compaction
             .from
             .filter(is_copied)
             .and_then(|id| Some((id, jobs.snapshots.get(id)?)));
-        let (save, needs_file) = (state.save(last.is_some()), compaction.needs_file);
+        let (save, needs_file) = (state.begin_snapshot(last.is_some()), compaction.needs_file);
+        let (format, check) = (state.format(), state.snapshot_check());
         let writer = needs_file.then(|| jobs.snapshots.writer()).transpose();
         jobs.spawn_large(move || {
             if let Some((id, _)) = last.as_ref().filter(|(id, slot)| !slot.holds(*id, 0)) {
@@ -242,8 +243,8 @@ impl<S: Machine> Task<S> {
                     return save?(job, &mut io::sink()).map(|()| None);
                 };
                 save?(job, &mut writer)?;
-                let id = writer.finish(S::FORMAT)?;
-                S::check(&mut writer.slot.reader(0, id.len))?;
+                let id = writer.finish(format)?;
+                check(&mut writer.slot.reader(0, id.len))?;
                 Ok(Some((id, writer.slot)))
             };
             Done::Compacted(make(), None)
@@ -260,8 +261,8 @@ impl<S: Machine> Task<S> {
             .expect("one load at a time");
         self.jobs.spawn_large(move || {
             let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
-                state.load(id.version, commands, &mut slot.reader(0, id.len))?;
-                state.stored()
+                state.load_snapshot(id.version, commands, &mut slot.reader(0, id.len))?;
+                state.stored_index()
             });
             Done::Loaded(state, id, loaded.transpose())
         });
@@ -296,7 +297,7 @@ impl<S: Machine> Task<S> {
         }
     }
 
-    pub(super) fn on_done(&mut self, done: Done<S>) -> Flow {
+    pub(super) fn on_done(&mut self, done: Done) -> Flow {
         let (now, name, jobs) = (self.clock.elapsed(), &self.name, &mut self.jobs);
         match done {
             Done::Saved(file, written) => {

@@ -21,12 +21,12 @@ use super::direct::Direct;
 use super::error::Waiting;
 use super::open::{Claim, Opened, STRANGER};
 use super::parts::{Incoming, Outgoing};
-use super::state::{Machine, Typed};
+use super::state::Applier;
 use super::ties::Pulse;
 use crate::clock::Clock;
 use crate::{GroupSession, Node, NodeEvent, Reader, Refused, files, host};
 use callers::Callers;
-pub(super) use callers::Request;
+pub(super) use callers::{Query, Request};
 use cluster::Cluster;
 use jobs::Jobs;
 
@@ -41,28 +41,28 @@ const BATCH_MAX: usize = 1024;
 type Flow = ControlFlow<String>;
 
 /// The task's ends of the channels to its handles.
-pub(super) struct Channels<S> {
-    pub(super) requests: mpsc::UnboundedReceiver<Request<S>>,
+pub(super) struct Channels {
+    pub(super) requests: mpsc::UnboundedReceiver<Request>,
     pub(super) changes: watch::Sender<u64>,
     pub(super) pulse: watch::Sender<Pulse>,
     pub(super) end: Arc<OnceLock<String>>,
     pub(super) claim: Weak<Claim>,
 }
 
-struct Task<S: Machine> {
+struct Task {
     node: Node,
     name: String,
     group: GroupName,
     session: GroupSession,
     feed: Reader<NodeEvent>,
-    replica: Replica<Typed<S>>,
+    replica: Replica<Applier>,
     outgoing: Outgoing,
     incoming: Incoming,
     direct: Direct,
     members: BTreeSet<u32>,
     clock: Clock,
-    jobs: Jobs<S>,
-    callers: Callers<S>,
+    jobs: Jobs,
+    callers: Callers,
     cluster: Cluster,
     /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
     is_damaged: bool,
@@ -76,12 +76,12 @@ struct Task<S: Machine> {
 }
 
 /// Joins the replica's group and starts its task.
-pub(super) async fn start<S: Machine>(
+pub(super) async fn start(
     node: Node,
     name: &str,
     (voters, timeout): (Option<BTreeSet<u32>>, Duration),
-    opened: Opened<S>,
-    channels: Channels<S>,
+    opened: Opened,
+    channels: Channels,
 ) -> Result<(), Refused> {
     let group = group_name(name)?;
     // Subscribe before joining, to miss no event.
@@ -98,13 +98,13 @@ pub(super) async fn start<S: Machine>(
         .as_ref()
         .map(|it| it.path().with_extension(STRANGER));
     let config = Config::new(node.me().0, voters, host::unique())
-        .with_version(S::FORMAT)
+        .with_version(opened.state.format())
         .with_direct(true)
-        .with_own_store(S::HAS_OWN_STORE)
+        .with_own_store(opened.state.has_own_store())
         .with_volatile_log(opened.file.is_none())
         .with_commands(opened.commands);
     let whole = opened.needs_whole_log.then(|| opened.log.to_record());
-    let state = Typed::new(opened.state, opened.stored);
+    let state = Applier::new(opened.state, opened.stored);
     let replica = Replica::new(config, opened.log, state, Duration::ZERO);
     let mut task = Task {
         outgoing: Outgoing::new(session.sender().clone()),
@@ -176,10 +176,10 @@ pub(super) fn group_name(name: &str) -> Result<GroupName, Refused> {
     GroupName::try_from(&*format!("ringwright.replica.{name}")).map_err(|_| Refused::GroupName)
 }
 
-impl<S: Machine> Task<S> {
+impl Task {
     async fn run(
         &mut self,
-        requests: &mut mpsc::UnboundedReceiver<Request<S>>,
+        requests: &mut mpsc::UnboundedReceiver<Request>,
         changes: &watch::Sender<u64>,
     ) -> ControlFlow<String, std::convert::Infallible> {
         // Moving a timer costs more than waking early, so it is only moved forward in time once it has expired.

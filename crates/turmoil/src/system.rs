@@ -11,7 +11,7 @@ use std::time::Duration;
 use ringwright::host::{self, Endpoint, QUOTED_LEN, Report};
 use tokio::sync::watch;
 
-use super::disk::Disk;
+use crate::disk::Disk;
 use crate::rng::Rng;
 
 /// The longest IP packet that an interface sends.
@@ -23,23 +23,33 @@ const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
 /// Something that the network has to know.
 #[derive(Debug)]
-pub(super) enum Outgoing {
+pub enum Outgoing {
     /// A socket was bound to this address, or closed.
-    Socket { address: SocketAddr, is_open: bool },
+    Socket {
+/// The address of the socket.
+address: SocketAddr,
+/// True if it was bound, false if it was closed.
+is_open: bool },
     /// A datagram; from port 0, a ping.
     Packet {
-        from: SocketAddr,
-        to: SocketAddr,
-        bytes: Vec<u8>,
+/// The sender's socket.
+from: SocketAddr,
+/// The receiver's socket.
+to: SocketAddr,
+/// The payload.
+bytes: Vec<u8>,
     },
 }
 
 /// The result of [`System::deliver`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Delivery {
-    Queued,
-    Full,
-    Closed,
+pub enum Delivery {
+/// The datagram waits in the socket.
+Queued,
+/// The socket's buffer is full, so the datagram is lost.
+Full,
+/// No socket is bound to the address.
+Closed,
 }
 
 #[derive(Debug, Default)]
@@ -81,20 +91,21 @@ impl State {
 
 /// What a search changes on a machine while it runs.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Conditions {
+pub(crate) struct Conditions {
     /// The bytes per second that its link carries, if it is narrow.
-    pub(super) rate: Option<u32>,
-    pub(super) filters_pings: bool,
+    pub(crate) rate: Option<u32>,
+    pub(crate) filters_pings: bool,
     /// Its program's next process has started, and the last one hasn't ended yet.
-    pub(super) is_started_twice: bool,
+    pub(crate) is_started_twice: bool,
 }
 
 /// A handle to a machine's system, which outlives its processes.
 #[derive(Clone, Debug)]
-pub(super) struct System {
+pub struct System {
     state: Arc<Mutex<State>>,
-    pub(super) disk: Arc<Disk>,
-    pub(super) conditions: watch::Sender<Conditions>,
+    /// The machine's disk.
+    pub disk: Arc<Disk>,
+    pub(crate) conditions: watch::Sender<Conditions>,
     /// The only address that sockets may have; `None` for any.
     address: Option<IpAddr>,
     clock_error: i32,
@@ -102,7 +113,10 @@ pub(super) struct System {
 
 impl System {
     /// Creates a machine whose clock is wrong by up to `clock_error` parts per million.
-    pub(super) fn new(address: Option<IpAddr>, clock_error: u32, seed: u64) -> Self {
+    ///
+    /// # Panics
+    /// May panic if `clock_error` exceeds `i32::MAX`.
+    pub fn new(address: Option<IpAddr>, clock_error: u32, seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let most = i64::from(clock_error);
         let drawn = rng.range(0, 2 * most.unsigned_abs()).cast_signed() - most;
@@ -128,16 +142,17 @@ impl System {
     }
 
     /// Runs the nodes of the current runtime on this machine, while the result exists.
-    pub(super) fn install(&self) -> host::Installed {
+    pub fn install(&self) -> host::Installed {
         host::install(Arc::new(self.clone()))
     }
 
-    pub(super) fn take_outgoing(&self) -> Vec<Outgoing> {
+    /// Returns what the machine has sent since the last call, oldest first.
+    pub fn take_outgoing(&self) -> Vec<Outgoing> {
         std::mem::take(&mut self.state().outgoing)
     }
 
     /// Returns `Pending` until something is outgoing, or a task has panicked.
-    pub(super) fn poll_outgoing(&self, cx: &Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_outgoing(&self, cx: &Context<'_>) -> Poll<()> {
         let mut state = self.state();
         if state.outgoing.is_empty() && !state.has_panicked {
             state.network = Some(cx.waker().clone());
@@ -147,7 +162,7 @@ impl System {
     }
 
     /// Hands a datagram, or the answer to a ping, to the socket at `to`.
-    pub(super) fn deliver(&self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Delivery {
+    pub fn deliver(&self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Delivery {
         let mut state = self.state();
         let Some(queue) = state.sockets.get_mut(&to) else {
             return Delivery::Closed;
@@ -162,7 +177,7 @@ impl System {
     }
 
     /// Tells the socket at `to` that the host of `by` has refused a datagram that began with these bytes.
-    pub(super) fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
+    pub fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
         let mut quoted = [0; QUOTED_LEN];
         let len = datagram.len().min(QUOTED_LEN);
         quoted[..len].copy_from_slice(&datagram[..len]);
@@ -176,7 +191,8 @@ impl System {
         }
     }
 
-    pub(super) fn set_paused(&self, is_paused: bool) {
+    /// Stops the process's tasks, or lets them run again.
+    pub fn set_paused(&self, is_paused: bool) {
         let mut state = self.state();
         if is_paused {
             state.paused.get_or_insert_default();
@@ -190,12 +206,13 @@ impl System {
         }
     }
 
-    pub(super) fn has_panicked(&self) -> bool {
+    /// Returns true if a task of the process has panicked.
+    pub fn has_panicked(&self) -> bool {
         self.state().has_panicked
     }
 
     /// The process has ended, and the machine has lost its power.
-    pub(super) fn switch_off(&self) {
+    pub fn switch_off(&self) {
         let mut state = self.state();
         state.paused = None;
         state.outgoing.clear();
@@ -227,7 +244,7 @@ impl host::Host for System {
     }
 
     fn resolve(&self, name: &str) -> Option<IpAddr> {
-        Some(::turmoil::lookup(name))
+        Some(turmoil::lookup(name))
     }
 
     fn disk(&self) -> Arc<dyn host::Disk> {
@@ -239,7 +256,7 @@ impl host::Host for System {
     }
 
     fn since_1970(&self) -> Duration {
-        EPOCH + ::turmoil::sim_elapsed().unwrap_or_default()
+        EPOCH + turmoil::sim_elapsed().unwrap_or_default()
     }
 
     fn clock_error(&self) -> i32 {

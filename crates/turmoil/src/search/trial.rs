@@ -6,12 +6,12 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ::turmoil::{Builder, Sim};
+use turmoil::{Builder, Sim};
 
 use super::fault::{Fault, FaultKind};
+use crate::disk::Files;
+use crate::hosts::Hosts;
 use crate::rng::Rng;
-use crate::turmoil::disk::Files;
-use crate::turmoil::hosts::Hosts;
 
 /// The time before the first fault, the time in which faults begin, and the time after the last one has ended.
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -121,7 +121,7 @@ impl Trial {
     }
 
     /// Adds a host that suffers faults, in place of [`Sim::host`]; see [`Hosts::add`]. Its syncs take up to 0.6 s, by the seed.
-    pub fn host<'a, F: Future<Output = ::turmoil::Result> + 'static>(
+    pub fn host<'a, F: Future<Output = turmoil::Result> + 'static>(
         &mut self,
         sim: &mut Sim<'a>,
         name: &str,
@@ -157,7 +157,7 @@ impl Trial {
     ///
     /// # Errors
     /// Returns the first error of a host or a client.
-    pub fn run(&mut self, sim: &mut Sim<'_>) -> ::turmoil::Result {
+    pub fn run(&mut self, sim: &mut Sim<'_>) -> turmoil::Result {
         let start = sim.elapsed() + WARM_UP;
         self.has_run = true;
         self.draw_faults(start);
@@ -299,8 +299,8 @@ impl Trial {
                 .filter(|it| it.time.start == at && it.hosts[0] == *name)
             {
                 match fault.kind {
-                    K::FlippedBit => disk.flip_bit(&mut Rng::new(fault.seed)),
-                    K::LostEnd => disk.lose_end(&mut Rng::new(fault.seed)),
+                    K::FlippedBit => disk.flip_bit(fault.seed),
+                    K::LostEnd => disk.lose_end(fault.seed),
                     K::OldBackup => disk.restore(backups[name].clone()),
                     K::ForeignDisk => {
                         disk.restore(self.foreign.get(name).cloned().unwrap_or_default());
@@ -359,7 +359,7 @@ fn set_link(sim: &Sim<'_>, one: &str, other: &str, (is_held, there, back): (bool
     }
 }
 
-fn pass(sim: &mut Sim<'_>, until: Duration) -> ::turmoil::Result {
+fn pass(sim: &mut Sim<'_>, until: Duration) -> turmoil::Result {
     while sim.elapsed() < until {
         sim.step()?;
     }

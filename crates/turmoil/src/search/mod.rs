@@ -11,7 +11,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, thread};
 
-use crate::run::panic_text;
 use crate::seeds::{self, SEED};
 pub use fault::{Fault, FaultKind};
 pub use trial::{Roster, Trial};
@@ -19,7 +18,7 @@ pub use trial::{Roster, Trial};
 /// The environment variable that selects some of a seed's faults, by their numbers.
 const FAULTS: &str = "RINGWRIGHT_FAULTS";
 
-/// A seed that fails, with no fault that it can do without.
+/// A seed that fails, reduced to the faults that the failure needs. Its `Display` ends with the command that replays it.
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// The seed.
@@ -89,7 +88,7 @@ impl Search {
     ///
     /// # Panics
     /// Panics with the [`Failure`] of the lowest seed for which `test` returns an error, panics, or doesn't call [`Trial::run`].
-    pub fn run(&self, test: impl Fn(&mut Trial) -> ::turmoil::Result + Sync) {
+    pub fn run(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) {
         if let Some(failure) = self.find(test) {
             panic!("{failure}");
         }
@@ -99,7 +98,7 @@ impl Search {
     ///
     /// # Panics
     /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` holds anything but decimal numbers.
-    pub fn find(&self, test: impl Fn(&mut Trial) -> ::turmoil::Result + Sync) -> Option<Failure> {
+    pub fn find(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) -> Option<Failure> {
         let command = seeds::test_command();
         let mut foreign = BTreeMap::new();
         if self.kinds.contains(&FaultKind::ForeignDisk) {
@@ -155,6 +154,13 @@ impl Search {
             found.min_by_key(|failure| failure.seed)
         })
     }
+}
+
+/// Returns the message of a panic that was caught.
+pub fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
+    let text = panic.downcast_ref::<String>().map(String::as_str);
+    text.or_else(|| panic.downcast_ref::<&str>().copied())
+        .unwrap_or("no message")
 }
 
 fn selected_faults() -> Option<Vec<usize>> {

@@ -1,15 +1,13 @@
 //! Reads a part.
 
-use bytes::Bytes;
-use ringwright_node::{Input, Instant};
 use std::time::Duration;
 
-use super::chain::{Chain, Found, take_varint};
-use super::delta::References;
-use super::error::Damage;
-use super::head::{Head, Record};
-use super::opening::{Opening, decoded};
-use super::part::kind;
+use bytes::Bytes;
+use ringwright::journal::chain::{Chain, Found, take_varint};
+use ringwright::journal::delta::References;
+use ringwright::journal::opening::{Opening, decoded};
+use ringwright::journal::{Damage, Head, Record, kind};
+use ringwright_node::{Input, Instant};
 
 /// Reads the records of a part one by one.
 #[derive(Debug)]

@@ -4,10 +4,9 @@ use std::fs;
 use std::path::PathBuf;
 
 use proptest::prelude::*;
-use ringwright::journal::{
-    Continuation, DifferenceKind, Head, Outcome, Record, ReplayEvent, replay,
-};
+use ringwright::journal::{Continuation, Head, Record};
 use ringwright_node::{Input, Instant, Node, Output, manager};
+use ringwright_trace::journal::{DifferenceKind, Outcome, ReplayEvent, replay};
 use tempfile::TempDir;
 
 use crate::cluster::{Recorded, digest, head, recorded, written};

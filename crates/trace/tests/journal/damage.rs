@@ -1,7 +1,8 @@
 //! Torn ends are reported and ignored; other damage is an error with its position.
 
 use bytes::Bytes;
-use ringwright::journal::{Damage, PartReader, Torn};
+use ringwright::journal::Damage;
+use ringwright_trace::journal::{PartReader, Torn};
 
 use crate::cluster::recorded;
 

@@ -118,15 +118,16 @@ impl Disk {
         state.restart();
     }
 
-    /// Flips one bit in one of the largest files, before the zeros at its end. Do this while the machine is off.
-    pub fn flip_bit(&self, rng: &mut Rng) {
+    /// Flips one bit in one of the largest files, before the zeros at its end. `seed` chooses the bit. Do this while the machine is off.
+    pub fn flip_bit(&self, seed: u64) {
+        let rng = &mut Rng::new(seed);
         let bit = 1 << rng.below(8);
         self.damage(rng, |file, at| file[at] ^= bit);
     }
 
-    /// Cuts one of the largest files short, before the zeros at its end. Do this while the machine is off.
-    pub fn lose_end(&self, rng: &mut Rng) {
-        self.damage(rng, Vec::truncate);
+    /// Cuts one of the largest files short, before the zeros at its end. `seed` chooses the place. Do this while the machine is off.
+    pub fn lose_end(&self, seed: u64) {
+        self.damage(&mut Rng::new(seed), Vec::truncate);
     }
 
     /// Changes the bytes of a file, as a faulty disk does. Do this while the machine is off.
@@ -167,18 +168,20 @@ impl Disk {
     }
 
     /// Returns true while a sync is in progress.
-    pub(super) fn is_syncing(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_syncing(&self) -> bool {
         let state = self.state();
         state.completed < state.synced
     }
 
     /// Makes all changes durable, as if only the process had ended.
-    pub(super) fn flush(&self) {
+    #[doc(hidden)]
+    pub fn flush(&self) {
         self.state().complete(usize::MAX);
     }
 
     /// The power fails: the oldest of the changes that aren't durable survive, and the next write is torn.
-    pub(super) fn lose_power(&self, rng: &mut Rng) {
+    pub(crate) fn lose_power(&self, rng: &mut Rng) {
         let mut state = self.state();
         let kept = state.completed + index(rng.range(0, state.changes.len() as u64));
         state.complete(kept);

@@ -6,12 +6,13 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use proptest::prelude::*;
 use ringwright::Counters;
-use ringwright::journal::{Checkpoint, Continuation, Head, HostEvent, PartReader, Record, Start};
+use ringwright::journal::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
 use ringwright_node::quorum::{DeviceOptions, Options};
 use ringwright_node::{
     Config, DeviceCall, DeviceName, GroupName, Input, Instant, LinkHint, NodeEntry, NodeId,
     QuorumCall, RingId, Stable,
 };
+use ringwright_trace::journal::PartReader;
 
 use crate::cluster::{head, written};
 

@@ -9,15 +9,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::turmoil::Sim;
-use ::turmoil::net::UdpSocket;
 use bytes::{Buf, BufMut};
 use ringwright::DATAGRAM_MAX;
 use ringwright::host::{QUOTED_LEN, in_process};
+use turmoil::Sim;
+use turmoil::net::UdpSocket;
 
-use super::disk::Disk;
-use super::system::{Conditions, Delivery, Outgoing, System};
+use crate::disk::Disk;
 use crate::rng::Rng;
+use crate::system::{Conditions, Delivery, Outgoing, System};
 
 /// The port on each of turmoil's hosts that carries its nodes' datagrams, pings and refusals.
 const PORT: u16 = 5404;
@@ -31,7 +31,7 @@ const HEADER_LEN: usize = 9;
 /// The machines of a [`turmoil::Sim`](Sim) on which `Node::builder` works as in production.
 ///
 /// ```
-/// use ringwright_sims::Hosts;
+/// use ringwright_turmoil::Hosts;
 ///
 /// let mut sim = turmoil::Builder::new().rng_seed(7).build();
 /// let hosts = Hosts::new(7);
@@ -89,7 +89,7 @@ impl Hosts {
     }
 
     /// Adds a host in place of [`Sim::host`]. If a task of its node panics, [`Sim::step`] returns an error.
-    pub fn add<'a, F: Future<Output = ::turmoil::Result> + 'static>(
+    pub fn add<'a, F: Future<Output = turmoil::Result> + 'static>(
         &self,
         sim: &mut Sim<'a>,
         name: &str,
@@ -113,17 +113,17 @@ impl Hosts {
         });
     }
 
-    pub(super) fn prepare_second_processes(&self) {
+    pub(crate) fn prepare_second_processes(&self) {
         self.0.borrow_mut().has_second_processes = true;
     }
 
-    pub(super) fn system(&self, name: &str) -> System {
+    pub(crate) fn system(&self, name: &str) -> System {
         let system = self.0.borrow().systems.get(name).cloned();
         system.unwrap_or_else(|| panic!("no host {name} was added"))
     }
 
     /// Stops a host's process, as SIGSTOP does: its nodes and replicas, and the future of its software. Its kernel still answers
-    /// pings. Tasks that the software has spawned only stop if they run in [`in_process`].
+    /// pings. Tasks that the software has spawned only stop if they come from [`ringwright::spawn`].
     ///
     /// # Panics
     /// Panics if there is no such host.
@@ -150,11 +150,11 @@ impl Hosts {
 }
 
 /// Runs a program. If the operator starts it a second time, both processes run until the first is ended.
-async fn run_processes<F: Future<Output = ::turmoil::Result>>(
+async fn run_processes<F: Future<Output = turmoil::Result>>(
     system: &System,
     first: F,
     second: Option<F>,
-) -> ::turmoil::Result {
+) -> turmoil::Result {
     let Some(second) = second else {
         return first.await;
     };
@@ -198,7 +198,7 @@ impl Frames {
 }
 
 /// Does the kernel's part of the network. Only returns with an error.
-async fn serve_network(system: &System, own: IpAddr) -> ::turmoil::Result {
+async fn serve_network(system: &System, own: IpAddr) -> turmoil::Result {
     let any = match own {
         IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),

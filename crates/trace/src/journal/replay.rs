@@ -5,13 +5,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use ringwright::journal::opening::decoded;
+use ringwright::journal::{
+    Checkpoint, Continuation, Damage, Digest, Head, HostEvent, JournalError, Record, Start, cbor,
+};
 use ringwright_node::{Input, Instant, Node, Output};
 
-use super::digest::Digest;
-use super::error::{Damage, JournalError};
-use super::head::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
-use super::opening::decoded;
-use super::part::cbor;
 use super::reader::{PartReader, Torn};
 
 /// An event of a replay with its time and the node's state.
@@ -163,7 +162,7 @@ impl Outcome {
 
 /// Replays a journal's files in order, and reports every event to `each`.
 ///
-/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See [`parts`](super::parts) for
+/// After a damaged file, which is reported, the replay continues from the next file's snapshot. See [`parts`](ringwright::journal::parts) for
 /// the files of a journal.
 pub fn replay(files: &[PathBuf], mut each: impl FnMut(ReplayStep<'_>)) -> Outcome {
     let mut replay = Replay {

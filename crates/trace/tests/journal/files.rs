@@ -4,20 +4,21 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use ringwright::journal::{JOURNAL_SIZE_MIN, Journal, Outcome, ReplayEvent, parts, replay};
+use ringwright::journal::{JOURNAL_SIZE_MIN, Journal, parts};
 use ringwright::{Driver, Ended, MemoryStore, NoExecutor, Node};
 use ringwright_node::Node as Core;
+use ringwright_trace::journal::{Outcome, ReplayEvent, replay};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::common::{Cluster, TIME_LIMIT, group, in_ring_of, members, messages};
+use crate::loopback::{TIME_LIMIT, config, group, in_ring_of, members, messages, udp};
 
-fn start(cluster: &Cluster, me: u8, journal: Option<Journal>) -> Node {
+fn start(test: u8, me: u8, journal: Option<Journal>) -> Node {
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
     Driver::start_recorded(
-        cluster.config(me),
+        config(me),
         me.into(),
-        cluster.udp(me),
+        udp(test, me),
         store,
         address,
         NoExecutor,
@@ -56,9 +57,9 @@ async fn a_replay_reaches_the_recorded_state() {
     timeout(TIME_LIMIT, async {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("node.journal");
-        let cluster = Cluster::of_test(1);
-        let one = start(&cluster, 1, Some(Journal::create(&path, 0).unwrap()));
-        let [_two, three] = [2, 3].map(|me| start(&cluster, me, None));
+        let test = 1;
+        let one = start(test, 1, Some(Journal::create(&path, 0).unwrap()));
+        let [_two, three] = [2, 3].map(|me| start(test, me, None));
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
         let mut session = one.join(group()).await.unwrap();
         let mut far = three.join(group()).await.unwrap();
@@ -105,13 +106,13 @@ async fn each_part_can_be_replayed_alone() {
     timeout(TIME_LIMIT, async {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("j");
-        let cluster = Cluster::of_test(2);
+        let test = 2;
         let one = start(
-            &cluster,
+            test,
             1,
             Some(Journal::create(&path, JOURNAL_SIZE_MIN).unwrap()),
         );
-        let _two = start(&cluster, 2, None);
+        let _two = start(test, 2, None);
         one.until(in_ring_of(&[1, 2])).await.unwrap();
         let mut session = one.join(group()).await.unwrap();
         members(&mut session, 1).await;
@@ -159,9 +160,9 @@ async fn a_restarted_node_keeps_the_earlier_parts() {
     timeout(TIME_LIMIT, async {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("j");
-        let cluster = Cluster::of_test(3);
+        let test = 3;
         for life in 1..=3 {
-            let one = start(&cluster, 1, Some(Journal::create(&path, 0).unwrap()));
+            let one = start(test, 1, Some(Journal::create(&path, 0).unwrap()));
             one.until(in_ring_of(&[1])).await.unwrap();
             let second = Journal::create(&path, 0).unwrap_err().to_string();
             assert!(
@@ -204,12 +205,12 @@ async fn a_failed_disk_only_ends_the_journal() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("j");
         let journal = Journal::create(&path, 0).unwrap();
-        let cluster = Cluster::of_test(4);
+        let test = 4;
         // Move the directory away in one step, whatever the writer is doing: the next part cannot be created.
         let elsewhere = tempfile::tempdir().unwrap();
         fs::rename(directory.path(), elsewhere.path().join("gone")).unwrap();
-        let one = start(&cluster, 1, Some(journal));
-        let _two = start(&cluster, 2, None);
+        let one = start(test, 1, Some(journal));
+        let _two = start(test, 2, None);
         one.until(in_ring_of(&[1, 2])).await.unwrap();
         let mut session = one.join(group()).await.unwrap();
         for _ in 0..400 {

@@ -1,0 +1,11 @@
+//! Nodes over real sockets on loopback addresses.
+
+mod chat;
+mod common;
+mod from_conf;
+mod knet;
+mod leader;
+mod loopback;
+mod replica;
+mod resources;
+mod udp;

@@ -1,0 +1,42 @@
+//! Tests a program that embeds [`ringwright`] under crashes, cuts and bad disks, in a [`turmoil`] simulation.
+//!
+//! The program runs unchanged: only the operating system below its node is simulated. All randomness derives from one seed.
+//!
+//! | to | use |
+//! |---|---|
+//! | look for faults that make your program fail | [`Search`] |
+//! | cause faults by hand | [`Hosts`], and each host's [`Disk`] |
+//! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
+//!
+//! Start your program's tasks with [`ringwright::spawn`]. The guide `docs/simulating/your-program.md` has a complete example, and the rules
+//! that keep a run deterministic.
+
+mod disk;
+mod hosts;
+mod rng;
+mod search;
+mod seeds;
+mod system;
+
+pub use disk::{Disk, Files};
+pub use hosts::Hosts;
+pub use search::{Failure, Fault, FaultKind, Roster, Search, Trial};
+pub use seeds::seeds;
+
+/// The parts that ringwright's own simulations share with this crate. Any release may change them.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::rng::Rng;
+    pub use crate::search::panic_text;
+    pub use crate::system::{Delivery, Outgoing, System};
+}
+
+/// The examples of the README are tests.
+#[cfg(doctest)]
+#[doc = include_str!("../README.md")]
+struct Readme;
+
+/// The examples of the book are tests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/simulating/your-program.md")]
+struct Book;
