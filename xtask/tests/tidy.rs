@@ -59,8 +59,9 @@ fn packages() -> Vec<PathBuf> {
 #[test]
 fn packages_have_only_allowed_dependencies() {
     let arrows = BTreeMap::from([
-        ("totem", ""),
-        ("knet", "totem"),
+        ("map", ""),
+        ("totem", "map"),
+        ("knet", "map totem"),
         ("ipc", "totem"),
         ("manager", "cib totem placement"),
         ("node", "totem manager"),
@@ -68,9 +69,9 @@ fn packages_have_only_allowed_dependencies() {
         ("linux", "cib node ringwright"),
         ("cib", ""),
         ("placement", "cib"),
-        ("replica", ""),
-        ("cluster", ""),
-        ("ringwright", "totem knet node config cluster replica"),
+        ("replica", "map"),
+        ("cluster", "map"),
+        ("ringwright", "map totem knet node config cluster replica"),
         ("term", "config"),
         ("control", "term ringwright"),
         (
@@ -94,7 +95,7 @@ fn packages_have_only_allowed_dependencies() {
         ("turmoil", "ringwright"),
         (
             "sims",
-            "totem knet node config ringwright placement turmoil",
+            "map totem knet node config ringwright placement turmoil",
         ),
         ("benches", "totem knet node placement sims"),
         ("board", "ringwright"),

@@ -1,8 +1,10 @@
 //! Decides where the items of a group belong: spread by weight, with the fewest moves.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+
+use ringwright_map::VecMap;
 
 /// The moves of one decision are at most this many times the number of items. The next decision goes on from there.
 const MOVES_FACTOR: usize = 4;
@@ -55,7 +57,7 @@ impl Bin {
 
 /// Sets the targets. Items stay where they may, those without a place go to the lightest node, and then items move as long as that
 /// brings two nodes closer together. An item for which no node has room gets none.
-pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: BTreeMap<u32, Bin>) {
+pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: VecMap<u32, Bin>) {
     let fits =
         |load: &Load<'_>, node: u32, bin: &Bin| load.nodes.contains(&node) && bin.has_room(load);
     let mut homeless = Vec::new();
@@ -95,7 +97,7 @@ pub(crate) fn balance(loads: &mut [Load<'_>], mut bins: BTreeMap<u32, Bin>) {
 }
 
 /// Returns an item and the node to move it to: from the heaviest node that can give one away, to the lightest that can take it.
-fn best_move(loads: &[Load<'_>], bins: &BTreeMap<u32, Bin>) -> Option<(usize, u32)> {
+fn best_move(loads: &[Load<'_>], bins: &VecMap<u32, Bin>) -> Option<(usize, u32)> {
     let mut order: Vec<_> = bins.iter().map(|(node, bin)| (*node, bin)).collect();
     order.sort_by_key(|(_, bin)| bin.weight);
     order.iter().rev().find_map(|(from, heavy)| {

@@ -1,8 +1,9 @@
 //! A group of items, its candidates, and who owns each item.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::balance::{Bin, Load, balance};
@@ -74,8 +75,8 @@ pub(crate) struct Candidate {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Group {
-    pub(crate) candidates: BTreeMap<u32, Candidate>,
-    pub(crate) items: BTreeMap<Vec<u8>, Item>,
+    pub(crate) candidates: VecMap<u32, Candidate>,
+    pub(crate) items: VecMap<Vec<u8>, Item>,
 }
 
 impl Group {
@@ -126,7 +127,7 @@ impl Group {
         self.items
             .retain(|_, it| !it.nodes.is_empty() || it.owner.is_some());
         let able = self.candidates.iter().filter(|(node, _)| may_own(**node));
-        let mut bins: BTreeMap<_, _> = able
+        let mut bins: VecMap<_, _> = able
             .map(|(node, it)| (*node, Bin::new(it.capacity)))
             .collect();
         let mut loads: Vec<_> = self.items.values().map(Item::load).collect();

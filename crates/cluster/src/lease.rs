@@ -1,10 +1,11 @@
 //! A process's lease: the promises that it has collected, and how long it asks them to be.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 /// The shortest lease. It bounds the time from a dead owner to the next one, and the pause that an owner survives.
@@ -47,7 +48,7 @@ pub(crate) struct Lease {
     least: Duration,
     needed: Duration,
     /// The latest promise of each voter in this epoch, and what a majority has promised.
-    promises: BTreeMap<u32, Span>,
+    promises: VecMap<u32, Span>,
     held: Span,
     /// When to ask again.
     pub(crate) due: Duration,
@@ -59,7 +60,7 @@ impl Lease {
             length: LEASE_MIN,
             least: LEASE_MIN,
             needed: Duration::ZERO,
-            promises: BTreeMap::new(),
+            promises: VecMap::new(),
             held: Span::default(),
             due: Duration::ZERO,
         }

@@ -1,11 +1,13 @@
 //! One process: what its program wants, what it owns, and its part in the leases of the others.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::group::Offer;
 use crate::lease::{Datagram, Lease};
@@ -73,7 +75,7 @@ pub struct Member {
     me: u32,
     nonce: u64,
     profile: Profile,
-    wishes: BTreeMap<String, Wish>,
+    wishes: VecMap<String, Wish>,
     versions: u64,
     is_leaving: bool,
     /// The registry as it was when this node last served, its voters, and this process's number in it.
@@ -83,9 +85,9 @@ pub struct Member {
     /// The nodes that share the registry's commands; `None` while this node's copy may be behind.
     members: Option<BTreeSet<u32>>,
     /// The tokens that the registry gives this process, and true for those that are recalled.
-    owned: BTreeMap<u64, bool>,
+    owned: VecMap<u64, bool>,
     /// Those that the program has, and the highest that it has ever had.
-    held: BTreeMap<u64, Held>,
+    held: VecMap<u64, Held>,
     issued: u64,
     lease: Lease,
     promises: Promises,
@@ -99,15 +101,15 @@ impl Member {
             me,
             nonce,
             profile,
-            wishes: BTreeMap::new(),
+            wishes: VecMap::new(),
             versions: 0,
             is_leaving: false,
             registry: None,
             voters: BTreeSet::new(),
             process: None,
             members: None,
-            owned: BTreeMap::new(),
-            held: BTreeMap::new(),
+            owned: VecMap::new(),
+            held: VecMap::new(),
             issued: 0,
             lease: Lease::new(),
             promises: Promises::new(me, now),
@@ -202,7 +204,7 @@ impl Member {
         }
         let owners = registry.owned().map(|(.., owner)| owner);
         let own = owners.filter(|it| Some(it.process) == process);
-        let owned: BTreeMap<_, _> = own.map(|it| (it.token, it.is_recalled)).collect();
+        let owned: VecMap<_, _> = own.map(|it| (it.token, it.is_recalled)).collect();
         self.lose(Loss::Lapsed, |token, _| !owned.contains_key(&token));
         self.promises.on_registry(&registry);
         (self.owned, self.voters) = (owned, registry.voters());
@@ -300,19 +302,22 @@ impl Member {
     }
 
     fn lose(&mut self, why: Loss, is_lost: impl Fn(u64, &Held) -> bool) {
-        let lost = self
-            .held
-            .extract_if(.., |token, held| is_lost(*token, held));
-        self.outputs
-            .extend(lost.map(|(token, _)| Output::Lost(token, why)));
+        self.held.retain(|token, held| {
+            let is_lost = is_lost(*token, held);
+            if is_lost {
+                self.outputs.push_back(Output::Lost(*token, why));
+            }
+            !is_lost
+        });
     }
 
     /// Gives the program the items that are new.
     fn issue(&mut self, now: Duration) {
         let is_news = self
             .owned
-            .last_key_value()
-            .is_some_and(|(token, _)| *token > self.issued);
+            .keys()
+            .next_back()
+            .is_some_and(|token| *token > self.issued);
         let Some(registry) = self
             .registry
             .as_ref()

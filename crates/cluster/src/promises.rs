@@ -1,8 +1,10 @@
 //! A voter's promises to the processes that own something, and its reports that they have ended.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::lease::Datagram;
 use crate::registry::{Command, Process, Registry};
@@ -13,7 +15,7 @@ pub(crate) struct Promises {
     /// When this process has started. The one before it may have promised anything until then.
     started: Duration,
     /// When the promise to each process ends, and those to which none is made any more.
-    ends: BTreeMap<u64, Duration>,
+    ends: VecMap<u64, Duration>,
     closed: BTreeSet<u64>,
     /// The present epoch, and when the promises from before it end.
     epoch: Option<(u64, Duration)>,
@@ -24,7 +26,7 @@ impl Promises {
         Self {
             me,
             started: now,
-            ends: BTreeMap::new(),
+            ends: VecMap::new(),
             closed: BTreeSet::new(),
             epoch: None,
         }

@@ -1,11 +1,12 @@
 //! The replicated state: the peers, their processes, and the groups of items.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::group::{Group, Offer, Owner};
@@ -142,13 +143,13 @@ impl fmt::Display for Refusal {
 /// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in one order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Registry {
-    peers: BTreeMap<u32, Peer>,
+    peers: VecMap<u32, Peer>,
     /// The number of changes of the voters, and the nodes whose promises from before the last one have ended.
     pub(crate) epoch: u64,
     pub(crate) seen: BTreeSet<u32>,
     /// By number. A process that joins again gets another.
-    pub(crate) processes: BTreeMap<u64, Process>,
-    pub(crate) groups: BTreeMap<String, Group>,
+    pub(crate) processes: VecMap<u64, Process>,
+    pub(crate) groups: VecMap<String, Group>,
     /// The last token, or number of a process.
     token: u64,
 }
@@ -161,7 +162,7 @@ impl Registry {
     /// Creates the first state, with these voters and their addresses.
     pub fn new(voters: impl IntoIterator<Item = (u32, String)>) -> Self {
         let peer = |(node, address)| (node, Peer::new(address, Role::Voter));
-        let mut peers: BTreeMap<_, _> = voters.into_iter().map(peer).collect();
+        let mut peers: VecMap<_, _> = voters.into_iter().map(peer).collect();
         let seen: BTreeSet<u32> = peers.keys().copied().collect();
         for peer in peers.values_mut() {
             peer.listed.clone_from(&seen);
@@ -174,7 +175,7 @@ impl Registry {
     }
 
     /// Returns the peers.
-    pub fn peers(&self) -> &BTreeMap<u32, Peer> {
+    pub fn peers(&self) -> &VecMap<u32, Peer> {
         &self.peers
     }
 
@@ -277,8 +278,8 @@ impl Registry {
             peer.address.clone_from(&new.profile.address);
             peer.listed.clone_from(&new.profile.listed);
         }
-        let mut running = self.processes.values_mut().filter(|it| it.lapsed.is_none());
-        match running.find(|it| it.node == new.node) {
+        let is_running_there = |it: &&mut Process| it.lapsed.is_none() && it.node == new.node;
+        match self.processes.values_mut().find(is_running_there) {
             Some(known) if known.nonce == new.nonce => return *known = new,
             Some(earlier) => earlier.lapsed = Some(BTreeSet::new()),
             None => {}

@@ -1,10 +1,10 @@
 //! Configuration: the nodes, their addresses, and corosync's settings for knet.
 
-use alloc::collections::BTreeMap;
 use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::NodeId;
 
 use crate::LINKS_MAX;
@@ -99,8 +99,8 @@ pub struct Config {
     pub(crate) block_unlisted: bool,
     pub(crate) detours: bool,
     pub(crate) reports_callers: bool,
-    links: BTreeMap<u8, LinkOptions>,
-    pub(crate) nodes: BTreeMap<NodeId, [Option<SocketAddr>; LINKS_MAX]>,
+    links: VecMap<u8, LinkOptions>,
+    pub(crate) nodes: VecMap<NodeId, [Option<SocketAddr>; LINKS_MAX]>,
 }
 
 /// Why a configuration is refused.
@@ -143,8 +143,8 @@ impl Config {
             block_unlisted: true,
             detours: true,
             reports_callers: false,
-            links: BTreeMap::new(),
-            nodes: BTreeMap::new(),
+            links: VecMap::new(),
+            nodes: VecMap::new(),
         }
     }
 

@@ -1,11 +1,12 @@
 //! A peer: its links, its routes, and the state of its messages.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_totem::{Instant, NodeId};
 
 use crate::LINKS_MAX;
@@ -51,7 +52,7 @@ pub(crate) struct Host {
     /// Oldest first; empty unless there are several paths.
     recent: VecDeque<Recent>,
     /// The routes that the node advertises. Empty for a node that runs corosync.
-    pub(crate) routes: BTreeMap<NodeId, Route>,
+    pub(crate) routes: VecMap<NodeId, Route>,
     /// The member that forwards messages to this node, and the whole route.
     pub(crate) detour: Option<(NodeId, Route)>,
     /// How the node is reached, and since when.
@@ -81,7 +82,7 @@ impl Host {
             inbox: Inbox::default(),
             numbers: Numbers::default(),
             recent: VecDeque::new(),
-            routes: BTreeMap::new(),
+            routes: VecMap::new(),
             detour: None,
             reach: (Reach::None, Instant::ZERO),
             reported: Reach::None,

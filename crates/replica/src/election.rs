@@ -1,8 +1,10 @@
 //! Decides from the members' hellos which log continues the history, and counts the promises to follow it.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use core::cmp::Reverse;
 use core::fmt;
+
+use ringwright_map::VecMap;
 
 use crate::log::{History, Term, Trust};
 use crate::message::{Hello, Proposal};
@@ -39,7 +41,7 @@ fn is_quorum(all: &BTreeSet<u32>, voters: usize, witnesses: usize) -> bool {
 
 /// The hellos of one history's members, and of those with empty logs.
 pub(crate) struct Election<'a> {
-    hellos: BTreeMap<u32, &'a Hello>,
+    hellos: VecMap<u32, &'a Hello>,
     /// The member with the most complete log.
     pub(crate) proposer: u32,
     best: &'a Hello,
@@ -50,7 +52,7 @@ pub(crate) struct Election<'a> {
 impl<'a> Election<'a> {
     /// Without an `id`, it is that of the history with the most members.
     pub(crate) fn new(
-        all: &'a BTreeMap<u32, Hello>,
+        all: &'a VecMap<u32, Hello>,
         id: Option<u64>,
         forced: Option<&'a BTreeSet<u32>>,
     ) -> Option<Self> {
@@ -59,7 +61,7 @@ impl<'a> Election<'a> {
         let related = all
             .iter()
             .filter(|(_, it)| it.id().is_none() || it.id() == id);
-        let hellos: BTreeMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
+        let hellos: VecMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
         let (&proposer, &best) = hellos.iter().max_by_key(|(node, hello)| {
             let forced = hello.id().map(|_| hello.history.forced);
             (forced, hello.last, hello.commands, Reverse(**node))
@@ -159,7 +161,7 @@ impl<'a> Election<'a> {
 }
 
 /// Returns the number of members whose logs belong to a history.
-pub(crate) fn members_of(hellos: &BTreeMap<u32, Hello>, id: u64) -> usize {
+pub(crate) fn members_of(hellos: &VecMap<u32, Hello>, id: u64) -> usize {
     hellos.values().filter(|it| it.id() == Some(id)).count()
 }
 
@@ -172,7 +174,7 @@ pub(crate) struct Ballot {
     /// The record of this member's promise, until it is sent.
     pub(crate) promise: Option<u64>,
     /// The voters that have promised, and whether they are witnesses.
-    promises: BTreeMap<u32, bool>,
+    promises: VecMap<u32, bool>,
 }
 
 impl Ballot {
@@ -181,7 +183,7 @@ impl Ballot {
             proposer,
             proposal,
             promise: None,
-            promises: BTreeMap::new(),
+            promises: VecMap::new(),
         }
     }
 

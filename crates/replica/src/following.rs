@@ -1,8 +1,10 @@
 //! The state of a term: what each member has stored, the entries that aren't in the log yet, and the pending read barrier.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::log::{Entry, Position, Term};
 
@@ -17,7 +19,7 @@ pub(crate) struct Following {
     /// True once this member's log is known to be a beginning of the term's log.
     pub(crate) is_matched: bool,
     /// Index up to which each member has stored the log.
-    stored: BTreeMap<u32, u64>,
+    stored: VecMap<u32, u64>,
     /// Index up to which a majority has: of the voters at that time, which may have changed since.
     pub(crate) majority: u64,
     /// Index up to which all holders of leases have too.
@@ -38,7 +40,7 @@ pub(crate) struct Following {
     /// Entry of the voters that this member has proposed to change.
     pub(crate) proposed: u64,
     /// The command at which each member has last panicked.
-    pub(crate) panicked: BTreeMap<u32, u64>,
+    pub(crate) panicked: VecMap<u32, u64>,
     /// The command whose panic this member has reported.
     pub(crate) reported_panic: u64,
 }

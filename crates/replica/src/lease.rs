@@ -5,15 +5,16 @@
 //! client was answered, unless some of its stored entries aren't committed yet (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases",
 //! 2014). A member that didn't know of the lease yet has only committed entries before the barrier, and the lease begins after those.
 
-use alloc::collections::BTreeMap;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 /// The leases that a member has granted, and its own.
 #[derive(Debug)]
 pub(crate) struct Leases {
     length: Duration,
     /// When each granted lease expires.
-    granted: BTreeMap<u32, Duration>,
+    granted: VecMap<u32, Duration>,
     /// When this member's lease expires.
     own: Duration,
 }

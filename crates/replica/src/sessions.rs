@@ -1,8 +1,9 @@
 //! Applies each command once, however often it was sent, and keeps its reply until the process has it.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::Command;
@@ -15,13 +16,13 @@ const SKIPPED_MAX: usize = 1024;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     /// The current process of each node.
-    processes: BTreeMap<u32, Session>,
+    processes: VecMap<u32, Session>,
     /// The index of the last command.
     pub(crate) commands: u64,
     /// The indices of the latest commands that were skipped.
     skipped: BTreeSet<u64>,
     /// The highest token of each fence.
-    fences: BTreeMap<Vec<u8>, u64>,
+    fences: VecMap<Vec<u8>, u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

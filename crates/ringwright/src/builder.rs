@@ -1,6 +1,5 @@
 //! Builds a node from a few addresses, for programs without a corosync.conf.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -9,6 +8,7 @@ use std::time::Duration;
 
 use ringwright_cluster::Profile;
 use ringwright_knet::NODES_MAX;
+use ringwright_map::VecMap;
 use ringwright_node::NodeId;
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
@@ -205,7 +205,7 @@ impl Builder {
         Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
         let listens = self.listens(&places[&self.me]).await?;
         let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
-        let addresses: BTreeMap<_, _> = addresses.collect();
+        let addresses: VecMap<_, _> = addresses.collect();
         let profile = Profile {
             address: addresses[&self.me].clone(),
             listed: places.keys().copied().collect(),
@@ -268,9 +268,9 @@ impl Builder {
         keys.map_err(BuildError::Invalid)
     }
 
-    fn places(&self) -> Result<BTreeMap<u32, Place>, String> {
+    fn places(&self) -> Result<VecMap<u32, Place>, String> {
         let listen = self.listen.as_ref().map(Address::parse).transpose()?;
-        let mut places = BTreeMap::new();
+        let mut places = VecMap::new();
         for (id, address) in &self.peers {
             let place = address.of_peer(*id)?;
             if let Some((other, _)) = places

@@ -4,7 +4,7 @@
 //! agreed list says who votes. A silent node is looked for at the addresses of its names, and where it has last called from. A node that
 //! answers but isn't in the ring is told where the others are, as no ring takes it before it reaches all of them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::io;
 use std::net::SocketAddr;
@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_cluster::Registry;
 use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
+use ringwright_map::VecMap;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{Config, NodeId};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -137,7 +138,7 @@ impl Entry {
 #[derive(Debug)]
 pub(crate) struct Directory {
     me: u32,
-    entries: BTreeMap<u32, Entry>,
+    entries: VecMap<u32, Entry>,
     keys: Keys,
     timing: TimingKeys,
     path: Option<PathBuf>,
@@ -155,7 +156,7 @@ pub(crate) struct Directory {
 impl Directory {
     pub(crate) async fn new(
         me: u32,
-        places: BTreeMap<u32, Place>,
+        places: VecMap<u32, Place>,
         keys: Keys,
         timing: TimingKeys,
         path: Option<PathBuf>,

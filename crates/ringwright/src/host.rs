@@ -3,6 +3,7 @@
 //! Everything else in this crate is the same code in production and in a simulation. A simulation gives each machine a runtime of its
 //! own, as turmoil does, and calls [`install`] on it. `ringwright-turmoil` does that; programs rarely need this module.
 
+use std::any::Any;
 use std::cell::RefCell;
 use std::fmt::Debug;
 use std::future::poll_fn;
@@ -203,7 +204,12 @@ pub(crate) async fn on_disk<T: Send + 'static>(
     calls: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
     let Some(host) = simulated() else {
-        return Ok(tokio::task::spawn_blocking(calls).await?);
+        // With boxes, tokio's machinery for tasks is compiled once, and not for each caller.
+        let calls: Box<dyn FnOnce() -> Box<dyn Any + Send> + Send> = Box::new(|| Box::new(calls()));
+        let result = tokio::task::spawn_blocking(calls).await?;
+        return Ok(*result
+            .downcast()
+            .expect("the result has the type of the calls"));
     };
     let result = calls();
     host.disk().finish().await;

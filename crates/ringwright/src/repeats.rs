@@ -1,8 +1,8 @@
 //! Summarizes repeated log lines.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use tokio::time::Instant;
 
 /// First and last interval after which repeated lines are summarized; the interval doubles each time.
@@ -20,11 +20,11 @@ struct Kind<L> {
 
 /// Kinds of lines logged recently. `L` is a line.
 #[derive(Debug)]
-pub(crate) struct Repeats<L>(BTreeMap<String, Kind<L>>);
+pub(crate) struct Repeats<L>(VecMap<String, Kind<L>>);
 
 impl<L> Default for Repeats<L> {
     fn default() -> Self {
-        Self(BTreeMap::new())
+        Self(VecMap::new())
     }
 }
 
@@ -75,8 +75,8 @@ impl<L> Repeats<L> {
 
     /// Returns the remaining summaries at the end.
     pub(crate) fn rest(&mut self, now: Instant) -> Vec<Summary<L>> {
-        let kinds = std::mem::take(&mut self.0).into_values();
-        let rest = kinds.filter_map(|kind| {
+        let kinds = std::mem::take(&mut self.0).into_iter();
+        let rest = kinds.filter_map(|(_, kind)| {
             let time = now.saturating_duration_since(kind.since);
             kind.suppressed
                 .map(|(count, last)| Summary { count, time, last })

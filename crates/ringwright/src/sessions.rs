@@ -1,10 +1,10 @@
 //! Delivers group events to local sessions.
 
-use std::collections::BTreeMap;
 use std::iter::repeat_n;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use ringwright_map::VecMap;
 use ringwright_node::group::{Event, Process, Reason};
 use ringwright_node::{GroupName, NodeId};
 use tokio::sync::mpsc;
@@ -168,7 +168,7 @@ fn event_names(event: &Event, own: Process) -> (bool, bool) {
 #[derive(Debug)]
 pub(crate) struct Sessions {
     me: NodeId,
-    by_group: BTreeMap<GroupName, Vec<Session>>,
+    by_group: VecMap<GroupName, Vec<Session>>,
     /// True if a session has unsent events.
     unflushed: bool,
 }
@@ -177,7 +177,7 @@ impl Sessions {
     pub(crate) fn new(me: NodeId) -> Self {
         Self {
             me,
-            by_group: BTreeMap::new(),
+            by_group: VecMap::new(),
             unflushed: false,
         }
     }

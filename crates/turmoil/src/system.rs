@@ -26,30 +26,31 @@ const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 pub enum Outgoing {
     /// A socket was bound to this address, or closed.
     Socket {
-/// The address of the socket.
-address: SocketAddr,
-/// True if it was bound, false if it was closed.
-is_open: bool },
+        /// The address of the socket.
+        address: SocketAddr,
+        /// True if it was bound, false if it was closed.
+        is_open: bool,
+    },
     /// A datagram; from port 0, a ping.
     Packet {
-/// The sender's socket.
-from: SocketAddr,
-/// The receiver's socket.
-to: SocketAddr,
-/// The payload.
-bytes: Vec<u8>,
+        /// The sender's socket.
+        from: SocketAddr,
+        /// The receiver's socket.
+        to: SocketAddr,
+        /// The payload.
+        bytes: Vec<u8>,
     },
 }
 
 /// The result of [`System::deliver`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
-/// The datagram waits in the socket.
-Queued,
-/// The socket's buffer is full, so the datagram is lost.
-Full,
-/// No socket is bound to the address.
-Closed,
+    /// The datagram waits in the socket.
+    Queued,
+    /// The socket's buffer is full, so the datagram is lost.
+    Full,
+    /// No socket is bound to the address.
+    Closed,
 }
 
 #[derive(Debug, Default)]

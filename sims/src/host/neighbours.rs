@@ -1,9 +1,9 @@
 //! A machine's neighbour table: the owners that it has learnt for addresses.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_node::{Instant, NodeId};
 
 /// The host that answers for an address.
@@ -19,7 +19,7 @@ pub(super) enum Owner {
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Neighbours(BTreeMap<IpAddr, Entry>);
+pub(super) struct Neighbours(VecMap<IpAddr, Entry>);
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {

@@ -1,12 +1,13 @@
 //! The simulated network, which decides whether, where, when and how often a datagram arrives. Everything derives from one seed,
 //! for both engines.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_config::network;
+use ringwright_map::VecMap;
 use ringwright_node::{Instant, NodeId, Target};
 
 use super::flight::{Flight, FlightKind};
@@ -57,7 +58,7 @@ impl Station {
 /// The interfaces and sockets of all machines, and the links between them in each direction.
 #[derive(Debug)]
 pub struct Network {
-    stations: BTreeMap<NodeId, Station>,
+    stations: VecMap<NodeId, Station>,
     /// Addresses that a machine outside the cluster also has.
     duplicate_addresses: BTreeSet<IpAddr>,
     paths: Paths,

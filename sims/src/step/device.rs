@@ -3,9 +3,9 @@
 //! The server is on a separate network: only a host without a usable interface can't reach it. Its decisions are those observed
 //! with corosync 3.1.7 and corosync-qdevice 3.0.3; see the tests.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_node::quorum::CallError;
 use ringwright_node::ring::PhaseName;
 use ringwright_node::{
@@ -29,7 +29,7 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(12);
 pub(super) struct Server {
     algorithm: Algorithm,
     tie_breaker: TieBreaker,
-    clients: BTreeMap<NodeId, Client>,
+    clients: VecMap<NodeId, Client>,
 }
 
 /// `quorum.device.net.algorithm`.
@@ -78,7 +78,7 @@ impl Server {
         Some(Self {
             algorithm,
             tie_breaker,
-            clients: BTreeMap::new(),
+            clients: VecMap::new(),
         })
     }
 

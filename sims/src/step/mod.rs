@@ -14,10 +14,11 @@ mod managers;
 mod resources;
 mod watchdog;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{
     Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group, manager,
@@ -44,7 +45,7 @@ const STEPS_AT_ONCE_MAX: u32 = 100_000;
 pub struct Step {
     settings: Settings,
     now: Instant,
-    hosts: BTreeMap<NodeId, Host>,
+    hosts: VecMap<NodeId, Host>,
     network: Network,
     flights: Flights,
     /// The next action of each host, as of when it was last touched.
@@ -78,7 +79,7 @@ impl World for Step {
             (node, Host::new(life, machine, settings.sync_time))
         };
         let network = settings.network(rng.bits());
-        let mut hosts: BTreeMap<_, _> = settings.ids().into_iter().map(host).collect();
+        let mut hosts: VecMap<_, _> = settings.ids().into_iter().map(host).collect();
         if settings.clock_error > 0 {
             let most = i64::from(settings.clock_error);
             for host in hosts.values_mut() {

@@ -3,9 +3,10 @@
 //! Shortly after it has applied commands, a member sends the digests of their replies, and that of its state. States can only be
 //! compared if both members have paused after the same command.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Replica;
@@ -43,11 +44,11 @@ pub(super) struct Recent {
     sent: u64,
     pub(super) due: Option<Duration>,
     /// The last digest of each member's state, with its index.
-    states: BTreeMap<u32, (u64, u64)>,
+    states: VecMap<u32, (u64, u64)>,
     /// The last index at which each member's state was equal to this one.
-    equal: BTreeMap<u32, u64>,
+    equal: VecMap<u32, u64>,
     /// The first difference from each member.
-    pub(super) differences: BTreeMap<u32, Culprit>,
+    pub(super) differences: VecMap<u32, Culprit>,
 }
 
 impl Recent {

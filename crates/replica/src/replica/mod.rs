@@ -15,6 +15,8 @@ use alloc::vec::Vec;
 use core::mem::{replace, take};
 use core::time::Duration;
 
+use ringwright_map::VecMap;
+
 use crate::batch::{self, Batch, Fence};
 use crate::election::Ballot;
 use crate::following::{Following, Tail};
@@ -108,7 +110,7 @@ pub struct Replica<S> {
     applier: Applier,
     fetching: Fetching,
     /// The snapshots that other members are fetching.
-    lent: BTreeMap<u32, Snapshot>,
+    lent: VecMap<u32, Snapshot>,
     /// A snapshot whose bytes have changed on the disk.
     damaged: Option<File>,
     digests: Recent,
@@ -116,9 +118,9 @@ pub struct Replica<S> {
     voters: BTreeSet<u32>,
     reported_voters: BTreeSet<u32>,
     /// Requested changes: true to add a voter, false to remove it.
-    requested_changes: BTreeMap<u32, bool>,
+    requested_changes: VecMap<u32, bool>,
     members: BTreeSet<u32>,
-    hellos: BTreeMap<u32, Hello>,
+    hellos: VecMap<u32, Hello>,
     phase: Phase,
     /// When to begin again unless a term is established, and how often that has happened in a row.
     retry_at: Duration,
@@ -150,14 +152,14 @@ impl<S: State> Replica<S> {
             saves: Saves::default(),
             applier,
             fetching: Fetching::default(),
-            lent: BTreeMap::new(),
+            lent: VecMap::new(),
             damaged: None,
             digests: Recent::default(),
             voters,
             reported_voters: BTreeSet::new(),
-            requested_changes: BTreeMap::new(),
+            requested_changes: VecMap::new(),
             members: BTreeSet::new(),
-            hellos: BTreeMap::new(),
+            hellos: VecMap::new(),
             phase: Phase::Detached,
             retry_at: Duration::ZERO,
             failed_attempts: 0,

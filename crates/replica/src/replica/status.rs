@@ -71,7 +71,7 @@ impl<S: State> Replica<S> {
                 .as_ref()
                 .map(|it| (it.offset, it.file.len)),
             stall: self.applier.stall.clone(),
-            differences: self.digests.differences.clone(),
+            differences: self.digests.differences.clone().into_iter().collect(),
         };
         match &self.phase {
             Phase::Voting(ballot) => status.awaited = ballot.awaited(),

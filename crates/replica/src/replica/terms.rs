@@ -172,8 +172,8 @@ impl<S: State> Replica<S> {
     /// Returns false for the proposal of another history. Of two histories, the one with fewer members stops.
     fn is_for_this_member(&mut self, proposal: &Proposal) -> bool {
         let (id, count) = (proposal.history.id, |id| members_of(&self.hellos, id));
-        let mut ids = self.hellos.values().filter_map(Hello::id);
         let Some(own) = self.history_id() else {
+            let mut ids = self.hellos.values().filter_map(Hello::id);
             return ids.all(|other| count(other) <= count(id));
         };
         if own == id {

@@ -10,12 +10,13 @@ mod task;
 mod term;
 mod view;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{Command, Offer, Profile, Refusal, Registry};
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::Instrument;
@@ -63,7 +64,7 @@ pub(crate) struct Handle {
 
 /// Opens the registry's files. These are the voters at the first start.
 pub(crate) async fn prepare(
-    voters: BTreeMap<u32, String>,
+    voters: VecMap<u32, String>,
     directory: Option<PathBuf>,
 ) -> Result<Prepared, OpenError> {
     let state = Shared(Arc::new(Registry::new(voters)));

@@ -1,8 +1,8 @@
 //! The time in which a node leads, or owns a shard.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ringwright_map::VecMap;
 use ringwright_replica::Fence;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
@@ -26,7 +26,7 @@ pub(super) struct Holding {
 }
 
 /// By token.
-pub(super) type Holdings = BTreeMap<u64, Arc<Holding>>;
+pub(super) type Holdings = VecMap<u64, Arc<Holding>>;
 
 impl Holding {
     pub(super) fn is_valid(&self) -> bool {

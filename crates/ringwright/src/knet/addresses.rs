@@ -6,6 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use ringwright_knet::LINKS_MAX;
+use ringwright_map::VecMap;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
@@ -25,7 +26,7 @@ pub(super) struct AddressState {
 pub(super) type AddressStates = [AddressState; LINKS_MAX];
 
 /// The monitored addresses, each with its task.
-type Tasks = BTreeMap<u8, (IpAddr, AbortHandle)>;
+type Tasks = VecMap<u8, (IpAddr, AbortHandle)>;
 
 /// Monitors addresses. Clones share their state.
 #[derive(Clone)]

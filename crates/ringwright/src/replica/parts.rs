@@ -2,9 +2,8 @@
 //!
 //! A part begins with a byte that no message begins with.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_node::PAYLOAD_MAX;
 use tokio::sync::{mpsc, watch};
 use tracing::error;
@@ -78,7 +77,7 @@ fn split(message: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 
 /// The parts received from each node.
 #[derive(Default)]
-pub(super) struct Incoming(BTreeMap<u32, Vec<u8>>);
+pub(super) struct Incoming(VecMap<u32, Vec<u8>>);
 
 impl Incoming {
     /// Returns the message that a payload is, or completes.

@@ -1,10 +1,10 @@
 //! The bytes of a replica's snapshots: files with numbers for names, which the log knows by their checksums; or memory.
 
-use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
+use ringwright_map::VecMap;
 use ringwright_replica::File as Id;
 use xxhash_rust::xxh3::Xxh3;
 
@@ -158,8 +158,8 @@ pub(super) struct Snapshots {
     /// The log's path and its lock; `None` for memory.
     place: Option<(PathBuf, Lock)>,
     /// The slots that are in use; `None` while one is being emptied.
-    slots: BTreeMap<usize, Option<Arc<Slot>>>,
-    kept: BTreeMap<Id, Arc<Slot>>,
+    slots: VecMap<usize, Option<Arc<Slot>>>,
+    kept: VecMap<Id, Arc<Slot>>,
 }
 
 impl Snapshots {

@@ -1,13 +1,13 @@
 //! Asks a host that leaves pings unanswered for a TCP connection. Its kernel accepts or refuses it even if a packet filter has just
 //! begun to drop pings, and so shows that the host is up.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use tokio::net::TcpSocket;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -27,7 +27,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug, Default)]
 pub(super) struct Knocks {
     /// The hosts whose last ping is unanswered; at most those of the nodelist.
-    silences: BTreeMap<IpAddr, Silence>,
+    silences: VecMap<IpAddr, Silence>,
     answered: Arc<Notify>,
 }
 

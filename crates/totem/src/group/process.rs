@@ -1,10 +1,11 @@
 //! Process groups (cpg): group membership of processes, updated in the same order on every node.
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::fmt;
 
 use bytes::{Bytes, BytesMut};
+use ringwright_map::VecMap;
 
 use crate::NodeId;
 use crate::wire::service::cpg::{GroupName, Message};
@@ -95,7 +96,7 @@ struct Group {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Groups {
     me: NodeId,
-    by_name: BTreeMap<GroupName, Group>,
+    by_name: VecMap<GroupName, Group>,
     /// Memberships requested by local processes, which may send as soon as they have asked to join.
     asked: BTreeSet<(GroupName, u32)>,
     /// The members at the last synchronisation.
@@ -104,8 +105,8 @@ pub struct Groups {
     gone: Vec<NodeId>,
     present: Vec<NodeId>,
     /// Join lists of the synchronisation in progress.
-    join_lists: BTreeMap<NodeId, Vec<(u32, GroupName)>>,
-    partial: BTreeMap<Process, BytesMut>,
+    join_lists: VecMap<NodeId, Vec<(u32, GroupName)>>,
+    partial: VecMap<Process, BytesMut>,
     memberships: usize,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     events: VecDeque<Event>,
@@ -119,13 +120,13 @@ impl Groups {
     pub fn new(me: NodeId) -> Self {
         Self {
             me,
-            by_name: BTreeMap::new(),
+            by_name: VecMap::new(),
             asked: BTreeSet::new(),
             synchronised: Vec::new(),
             gone: Vec::new(),
             present: Vec::new(),
-            join_lists: BTreeMap::new(),
-            partial: BTreeMap::new(),
+            join_lists: VecMap::new(),
+            partial: VecMap::new(),
             memberships: 0,
             events: VecDeque::new(),
             strays: 0,

@@ -1,10 +1,10 @@
 //! Reassembles messages from packets, per sender.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 
 use crate::NodeId;
 use crate::wire::packet::Packet;
@@ -54,7 +54,7 @@ struct Partial {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Reassembly {
-    partial: BTreeMap<NodeId, Partial>,
+    partial: VecMap<NodeId, Partial>,
     /// Reused allocation for a packet's pieces.
     #[cfg_attr(feature = "snapshot", serde(skip))]
     pieces: Vec<Bytes>,

@@ -28,7 +28,7 @@ mod sync;
 mod tally;
 mod tie_breaker;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 
 pub use call::CallError;
@@ -38,6 +38,8 @@ pub use info::{Info, Runtime, info_flag};
 pub use node::{NodeState, flag};
 pub use options::{DeviceOptions, Options, TwoNode};
 pub use tie_breaker::TieBreaker;
+
+use ringwright_map::VecMap;
 
 use crate::wire::service::votequorum::{Message, NodeInfo, PARAM_EXPECTED_VOTES, PARAM_VOTES};
 use crate::{Instant, NodeId, RingId};
@@ -98,7 +100,7 @@ pub struct Votequorum {
     /// The highest expected votes seen, with tracking.
     tracking_barrier: u32,
     /// All known nodes, always including `me`.
-    nodes: BTreeMap<NodeId, Node>,
+    nodes: VecMap<NodeId, Node>,
     /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their records stay, as in corosync.
     removed: BTreeSet<NodeId>,
     device: Device,
@@ -166,7 +168,7 @@ impl Votequorum {
             extremes: None,
             barrier: 0,
             tracking_barrier,
-            nodes: [(me, us)].into(),
+            nodes: VecMap::from_iter([(me, us)]),
             removed: BTreeSet::new(),
             device,
             ring: RingId::default(),

@@ -3,8 +3,9 @@
 //! A member that was away hears the others again one by one, and may declare those failed that it doesn't hear yet. If it and such
 //! a member can't be on one ring, the one that was there all along stays.
 
-use alloc::collections::BTreeMap;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::{Instant, NodeId};
 
@@ -12,14 +13,14 @@ use crate::{Instant, NodeId};
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Arrivals {
     /// The times of each node's first and last JOIN.
-    joins: BTreeMap<NodeId, (Instant, Instant)>,
+    joins: VecMap<NodeId, (Instant, Instant)>,
     /// When each node's host last answered a ping, and the first and the number of pings since then or since its last JOIN.
-    hosts: BTreeMap<NodeId, Instant>,
-    unanswered: BTreeMap<NodeId, (Instant, u32)>,
+    hosts: VecMap<NodeId, Instant>,
+    unanswered: VecMap<NodeId, (Instant, u32)>,
     /// When a link to each node last came up.
-    links: BTreeMap<NodeId, Instant>,
+    links: VecMap<NodeId, Instant>,
     /// Since when the JOINs of each node have said that it is deaf.
-    deaf: BTreeMap<NodeId, Instant>,
+    deaf: VecMap<NodeId, Instant>,
 }
 
 impl Arrivals {

@@ -1,6 +1,8 @@
 //! The members' accusations since the last ring. `gather/accusations.rs` draws the conclusions.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
+
+use ringwright_map::VecMap;
 
 use super::mode::HEARS_FEW;
 use crate::wire::Join;
@@ -10,13 +12,13 @@ use crate::{Instant, NodeId};
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Disputes {
     /// For each accuser, the members that its last JOIN declared failed, and since when its JOINs have.
-    open: BTreeMap<NodeId, BTreeMap<NodeId, Instant>>,
+    open: VecMap<NodeId, VecMap<NodeId, Instant>>,
     /// When each accuser last said that it hears few members.
-    heard_few: BTreeMap<NodeId, Instant>,
+    heard_few: VecMap<NodeId, Instant>,
     /// When each node first fell under suspicion, even if that was taken back.
-    blamed: BTreeMap<NodeId, Instant>,
+    blamed: VecMap<NodeId, Instant>,
     /// The first member that declared each one failed, without breaking away in the same JOIN.
-    first_accusers: BTreeMap<NodeId, NodeId>,
+    first_accusers: VecMap<NodeId, NodeId>,
     /// Members that have left or restarted, or have done without this node and half of the members.
     broken_away: BTreeSet<NodeId>,
 }
@@ -46,7 +48,7 @@ impl Disputes {
     fn set_accused(&mut self, from: NodeId, failed: impl Iterator<Item = NodeId>, now: Instant) {
         let before = self.open.remove(&from).unwrap_or_default();
         let since = |node| (node, before.get(&node).copied().unwrap_or(now));
-        let accused: BTreeMap<_, _> = failed.map(since).collect();
+        let accused: VecMap<_, _> = failed.map(since).collect();
         if !accused.is_empty() {
             self.open.insert(from, accused);
         }

@@ -4,8 +4,9 @@
 //! Speed must not cost another program its safety, so one member that needs patience makes the whole ring patient. Each node states
 //! its [`Stance`] in its JOINs, and in an ordered message on each new ring and after each change.
 
-use alloc::collections::BTreeMap;
 use core::fmt;
+
+use ringwright_map::VecMap;
 
 use crate::NodeId;
 
@@ -157,7 +158,7 @@ impl Stance {
 /// The last stance of each node of the nodelist that has been heard.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Stances(BTreeMap<NodeId, Stance>);
+pub(super) struct Stances(VecMap<NodeId, Stance>);
 
 impl Stances {
     /// Records a stance. Returns true if it is new.

@@ -1,7 +1,8 @@
 //! Nodes suspected to have failed. Suspicion alone excludes no node: it starts a gather phase and shortens the wait there.
 
-use alloc::collections::BTreeMap;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use super::timing::Timing;
 use crate::{Instant, NodeId};
@@ -21,9 +22,9 @@ pub(super) enum Reason {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Suspicions {
     /// Suspected nodes, with start time and reason.
-    suspects: BTreeMap<NodeId, (Instant, Reason)>,
+    suspects: VecMap<NodeId, (Instant, Reason)>,
     /// Time until which refusals are ignored, for nodes that were heard.
-    heard: BTreeMap<NodeId, Instant>,
+    heard: VecMap<NodeId, Instant>,
 }
 
 impl Suspicions {

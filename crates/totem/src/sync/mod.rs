@@ -9,8 +9,10 @@
 
 mod config_version;
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+
+use ringwright_map::VecMap;
 
 use crate::{NodeId, RingId};
 pub use config_version::{ConfigVersion, Verdict};
@@ -57,7 +59,7 @@ pub struct Sync {
     /// True if all members send ahead of the barriers.
     is_pipelined: bool,
     /// For each member whose service list has arrived, the number of its barriers.
-    barriers: BTreeMap<NodeId, usize>,
+    barriers: VecMap<NodeId, usize>,
     actions: VecDeque<Action>,
 }
 
@@ -72,7 +74,7 @@ impl Sync {
             ring_id: RingId::default(),
             members: Vec::new(),
             is_pipelined: false,
-            barriers: BTreeMap::new(),
+            barriers: VecMap::new(),
             actions: VecDeque::new(),
         }
     }

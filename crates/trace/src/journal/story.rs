@@ -100,7 +100,6 @@ fn describe(moment: &ReplayStep<'_>) -> Option<EntryBody> {
         ReplayEvent::Damaged(error) => {
             EntryBody::new("damaged", error.to_string()).severity(Severity::Bad)
         }
-        _ => return None,
     })
 }
 

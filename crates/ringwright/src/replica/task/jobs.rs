@@ -82,6 +82,11 @@ impl Jobs {
     }
 
     fn spawn(&mut self, job: impl FnOnce() -> Done + Send + 'static) {
+        // With a box, tokio's machinery for tasks is compiled once, and not for each job.
+        self.spawn_boxed(Box::new(job));
+    }
+
+    fn spawn_boxed(&mut self, job: Box<dyn FnOnce() -> Done + Send>) {
         if host::simulated().is_none() {
             self.running.spawn_blocking(job);
             return;
@@ -95,9 +100,9 @@ impl Jobs {
     }
 
     /// Runs a job that builds a state. All of these share a thread, because the allocator keeps freed memory apart for each thread.
-    fn spawn_large(&mut self, job: impl FnOnce() -> Done + Send + 'static) {
+    fn spawn_large(&mut self, job: Box<dyn FnOnce() -> Done + Send>) {
         if host::simulated().is_some() {
-            return self.spawn(job);
+            return self.spawn_boxed(job);
         }
         if self.builder.is_none() {
             let (sender, jobs) = std::sync::mpsc::channel::<Box<dyn FnOnce() + Send>>();
@@ -108,7 +113,7 @@ impl Jobs {
                 .map(|_| sender);
         }
         let Some(builder) = &self.builder else {
-            return self.spawn(job);
+            return self.spawn_boxed(job);
         };
         let (done, result) = oneshot::channel();
         // If the thread has panicked, or the replica has ended, the other end is gone.
@@ -224,7 +229,7 @@ impl Task {
         let (save, needs_file) = (state.begin_snapshot(last.is_some()), compaction.needs_file);
         let (format, check) = (state.format(), state.snapshot_check());
         let writer = needs_file.then(|| jobs.snapshots.writer()).transpose();
-        jobs.spawn_large(move || {
+        jobs.spawn_large(Box::new(move || {
             if let Some((id, _)) = last.as_ref().filter(|(id, slot)| !slot.holds(*id, 0)) {
                 return Done::Compacted(
                     Err(io::Error::other("the last one is damaged")),
@@ -248,7 +253,7 @@ impl Task {
                 Ok(Some((id, writer.slot)))
             };
             Done::Compacted(make(), None)
-        });
+        }));
     }
 
     pub(super) fn load(&mut self, id: Id, commands: u64) {
@@ -259,13 +264,13 @@ impl Task {
             .state
             .take()
             .expect("one load at a time");
-        self.jobs.spawn_large(move || {
+        self.jobs.spawn_large(Box::new(move || {
             let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
                 state.load_snapshot(id.version, commands, &mut slot.reader(0, id.len))?;
                 state.stored_index()
             });
             Done::Loaded(state, id, loaded.transpose())
-        });
+        }));
     }
 
     /// Starts the jobs that no output asks for.

@@ -2,9 +2,11 @@
 
 mod accusations;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use super::Phase;
 use super::commit::Commit;
@@ -37,7 +39,7 @@ pub(super) struct Gather {
     /// Nodes that have sent any JOIN since then.
     heard: BTreeSet<NodeId>,
     /// The nodes that each of them declared failed in its last JOIN, ascending.
-    failed_by: BTreeMap<NodeId, Vec<NodeId>>,
+    failed_by: VecMap<NodeId, Vec<NodeId>>,
 }
 
 impl Gather {
@@ -67,7 +69,7 @@ impl Gather {
             began: cx.now,
             slowest: Duration::ZERO,
             heard: BTreeSet::new(),
-            failed_by: BTreeMap::new(),
+            failed_by: VecMap::new(),
         };
         gather.await_suspects(cx);
         gather

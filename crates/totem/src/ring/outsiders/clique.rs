@@ -5,9 +5,10 @@
 //! it and is a majority, and ignores the attempts of the other stranded nodes to join. The members of the very first clique have each
 //! other's reports, so they all pick that one. While a ring has a majority, too few nodes report for any clique.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::ring::lists::ascending;
 use crate::ring::timing::Timing;
@@ -25,9 +26,9 @@ pub(in crate::ring) struct Clique {
     /// When this node reports next; `None` unless it is on a ring without majority and quorum.
     due: Option<Instant>,
     /// The time of each node's last report, and the nodes in it, ascending.
-    reports: BTreeMap<NodeId, (Instant, Vec<NodeId>)>,
+    reports: VecMap<NodeId, (Instant, Vec<NodeId>)>,
     /// Since when the searches have left out each node that reports.
-    left_out: BTreeMap<NodeId, Instant>,
+    left_out: VecMap<NodeId, Instant>,
 }
 
 impl Clique {

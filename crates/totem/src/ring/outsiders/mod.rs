@@ -5,9 +5,11 @@
 
 pub(super) mod clique;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use super::timing::Timing;
 use crate::{Instant, NodeId};
@@ -19,9 +21,9 @@ const ROTATIONS_OF_PEACE: u32 = 32;
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Outsiders {
     /// Time until which a node's attempts to join are ignored.
-    nodes: BTreeMap<NodeId, Instant>,
+    nodes: VecMap<NodeId, Instant>,
     /// Time of a node's last JOIN or other message from outside the ring.
-    called: BTreeMap<NodeId, Instant>,
+    called: VecMap<NodeId, Instant>,
     /// Nodes that were declared failed since the last ring although they had tried to join.
     refused: BTreeSet<NodeId>,
     /// Nodes that were left out of a ring although they called, and have not been on one since.
@@ -29,11 +31,11 @@ pub(super) struct Outsiders {
     /// Outsiders that were candidates again, in vain, whether or not this node has heard them.
     failed_again: BTreeSet<NodeId>,
     /// Time of a node's last message from outside the ring, even if its attempts to join are ignored.
-    last: BTreeMap<NodeId, Instant>,
+    last: VecMap<NodeId, Instant>,
     /// When a node began to call without trying to join, or was last reported for it.
-    calling: BTreeMap<NodeId, Instant>,
+    calling: VecMap<NodeId, Instant>,
     /// Number of pauses that a node got in a row, and the end of the last one.
-    pauses: BTreeMap<NodeId, (u32, Instant)>,
+    pauses: VecMap<NodeId, (u32, Instant)>,
 }
 
 impl Outsiders {

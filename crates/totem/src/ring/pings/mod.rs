@@ -3,9 +3,10 @@
 //! A missing answer only means something if the host would have answered. Packet filters block pings or limit their rate, and may be
 //! loaded at any time. So a host is tried with a burst of pings, then with one each second, and only judged while it passes.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::{Instant, NodeId};
 
@@ -81,7 +82,7 @@ impl Host {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Pings {
-    hosts: BTreeMap<NodeId, Host>,
+    hosts: VecMap<NodeId, Host>,
     /// The hosts that this node tries, and pings when the token is overdue.
     watched: Vec<NodeId>,
     /// When the token became overdue, and the last round of pings since; `None` while it circulates.

@@ -7,8 +7,9 @@
 
 pub(super) mod reservation;
 
-use alloc::collections::BTreeMap;
 use core::time::Duration;
+
+use ringwright_map::VecMap;
 
 use crate::{Instant, NodeId};
 
@@ -29,7 +30,7 @@ pub(crate) fn usable(stored: u64) -> u64 {
 /// Nodes that claim a larger lead than [`LEAP_MAX`].
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Claims(BTreeMap<NodeId, Claim>);
+pub(super) struct Claims(VecMap<NodeId, Claim>);
 
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
