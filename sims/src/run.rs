@@ -9,6 +9,7 @@ use ringwright_turmoil::internal::panic_text;
 
 use crate::check::{self, Violation};
 use crate::digest::Digest;
+use crate::history::{History, Record, RecordKind};
 use crate::schedule::{Plan, Schedule, Service};
 use crate::script::Script;
 use crate::step::Step;
@@ -222,17 +223,18 @@ fn settle<W: World>(
         });
     }
     let mut limit = plan.faults_end + time_limit(plan);
-    let mut records = 0;
+    let mut deliveries = 0;
     loop {
         match check::settled::check(world, &plan.settings) {
             Ok(()) => return Ok((together_after, world.now().since(plan.faults_end))),
-            // On a slow network a long queue is fine as long as it shrinks.
+            // On a slow network a long queue is fine as long as it shrinks. Only deliveries show that: other records, such as the
+            // renewals of a lease, go on for ever.
             Err(violation)
                 if violation.property == check::self_delivery::PROPERTY
-                    && world.history().records.len() > records
-                    && world.now() >= limit =>
+                    && world.now() >= limit
+                    && count_deliveries(world.history()) > deliveries =>
             {
-                records = world.history().records.len();
+                deliveries = count_deliveries(world.history());
                 limit = world.now() + plan.settings.timing.token();
             }
             Err(violation) if world.now() >= limit => return Err(violation),
@@ -242,6 +244,12 @@ fn settle<W: World>(
             }
         }
     }
+}
+
+/// Returns the number of times that any node has delivered a message.
+fn count_deliveries(history: &History) -> usize {
+    let is_delivery = |record: &&Record| matches!(record.kind, RecordKind::Delivered { .. });
+    history.records.iter().filter(is_delivery).count()
 }
 
 #[cfg(test)]

@@ -43,6 +43,12 @@ fn members_that_await_the_last_token_still_answer_in_time() {
     harsh::<Step>(0x5bbf, None);
 }
 
+/// A program still sends in the tick in which its node ends and restarts. The new process owes no delivery of those messages.
+#[test]
+fn the_last_reports_of_a_process_are_not_taken_for_its_successors() {
+    harsh::<Turmoil>(0x0070_eac4, None);
+}
+
 #[test]
 fn a_seed_gives_one_run_of_the_production_loop() {
     assert_eq!(harsh::<Turmoil>(1, Some(3)), harsh::<Turmoil>(1, Some(3)));

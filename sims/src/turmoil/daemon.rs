@@ -106,7 +106,10 @@ impl Turmoil {
             addresses: addresses.map(|(ip, it)| (*ip, it.subscribe())).collect(),
             seed,
             orders,
-            reporter: Reporter { node, channel },
+            reporter: Reporter {
+                life: host.life,
+                channel,
+            },
             application,
         };
         *host.slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(life);

@@ -10,13 +10,14 @@ mod report;
 mod software;
 mod wire;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use ::turmoil::{Builder, Sim};
 use ringwright::{Node, NodeEvent};
+use ringwright_map::VecMap;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{Event, GroupName, Instant, NodeId, group};
 use ringwright_turmoil::Disk;
@@ -72,7 +73,7 @@ struct Host {
     system: System,
     kernel: Kernel,
     /// Reports for each address of its interface whether it is usable.
-    addresses: BTreeMap<IpAddr, watch::Sender<bool>>,
+    addresses: VecMap<IpAddr, watch::Sender<bool>>,
     status: Option<Status>,
     slot: Slot,
 }
@@ -113,13 +114,13 @@ impl Host {
 pub struct Turmoil {
     settings: Settings,
     sim: Sim<'static>,
-    hosts: BTreeMap<NodeId, Host>,
+    hosts: VecMap<NodeId, Host>,
     network: Network,
     flights: Flights,
     /// The directions in which turmoil's own network is cut.
     cuts: BTreeSet<(NodeId, NodeId)>,
-    reports: mpsc::Receiver<(NodeId, HostReport)>,
-    report_sender: mpsc::Sender<(NodeId, HostReport)>,
+    reports: mpsc::Receiver<(Incarnation, HostReport)>,
+    report_sender: mpsc::Sender<(Incarnation, HostReport)>,
     /// Verbs to apply when a node enters a phase.
     triggers: Vec<(NodeId, PhaseName, Verb)>,
     /// The groups that the script has used.
@@ -141,7 +142,7 @@ impl World for Turmoil {
             .max_message_latency(TICK * 2)
             .rng_seed(rng.bits())
             .build();
-        let mut hosts = BTreeMap::new();
+        let mut hosts = VecMap::new();
         for node in settings.ids() {
             let slot = Slot::default();
             let software = Arc::clone(&slot);
@@ -275,8 +276,11 @@ impl World for Turmoil {
             self.send_outgoing(node, began);
         }
         let mut triggered = Vec::new();
-        while let Ok((node, report)) = self.reports.try_recv() {
-            self.on_report(node, report, &mut triggered);
+        while let Ok((life, report)) = self.reports.try_recv() {
+            // A process's tasks may report more in the tick in which it ends. By then, the host may have started its next process.
+            if life == self.hosts[&life.node].life {
+                self.on_report(life.node, report, &mut triggered);
+            }
         }
         for verb in triggered {
             self.apply(&verb);

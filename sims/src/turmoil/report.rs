@@ -7,7 +7,7 @@ use ringwright_node::manager::Ticket;
 use ringwright_node::{Instant, NodeId};
 use tokio::sync::oneshot;
 
-use crate::history::MessageId;
+use crate::history::{Incarnation, MessageId};
 use crate::host::{Exit, Kernel};
 use crate::world::Status;
 
@@ -27,13 +27,15 @@ pub(super) enum HostReport {
 
 #[derive(Clone)]
 pub(super) struct Reporter {
-    pub(super) node: NodeId,
-    pub(super) channel: mpsc::Sender<(NodeId, HostReport)>,
+    /// The process that reports.
+    pub(super) life: Incarnation,
+    /// Leads to the world, which reads it after each tick.
+    pub(super) channel: mpsc::Sender<(Incarnation, HostReport)>,
 }
 
 impl Reporter {
     pub(super) fn send(&self, report: HostReport) {
         // The receiver may already be dropped at the end of a test.
-        let _ = self.channel.send((self.node, report));
+        let _ = self.channel.send((self.life, report));
     }
 }

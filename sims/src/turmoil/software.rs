@@ -1,6 +1,5 @@
 //! The software of a simulated host: the production loop, and a client that carries out orders and reports events.
 
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,6 +8,7 @@ use bytes::Bytes;
 use ringwright::host::in_process;
 use ringwright::{Driver, FileStore, GroupSession, Knet, Network, Node, Udp, from_conf};
 use ringwright_knet::{Credentials, Key, Suite};
+use ringwright_map::VecMap;
 use ringwright_node::manager::Change;
 use ringwright_node::{GroupName, Node as Core, NodeId};
 use tokio::sync::broadcast::error::RecvError;
@@ -50,7 +50,7 @@ pub(super) struct Life {
     pub(super) boot: Boot,
     pub(super) system: System,
     /// True while the machine's interface has its addresses.
-    pub(super) addresses: BTreeMap<IpAddr, watch::Receiver<bool>>,
+    pub(super) addresses: VecMap<IpAddr, watch::Receiver<bool>>,
     pub(super) seed: u64,
     pub(super) orders: mpsc::UnboundedReceiver<Order>,
     pub(super) reporter: Reporter,
@@ -70,7 +70,7 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
     };
     let observed = observe(node.feed(), &node, &reporter);
     if let Some(application) = life.application {
-        tokio::spawn(in_process(application(reporter.node, node.clone())));
+        tokio::spawn(in_process(application(reporter.life.node, node.clone())));
     }
     let client = obey(life.orders, node.clone(), transport, reporter.clone());
     tokio::spawn(in_process(client));
@@ -87,7 +87,7 @@ fn start(life: &Life) -> Option<(Node, Network)> {
     // corosync's sockets stay bound when their addresses are removed.
     let addresses = match boot.implementation {
         Implementation::Ringwright => life.addresses.clone(),
-        _ => BTreeMap::new(),
+        _ => VecMap::new(),
     };
     let present = move |ip| {
         addresses
@@ -166,7 +166,7 @@ async fn obey(
     mut network: Network,
     reporter: Reporter,
 ) {
-    let mut sessions: BTreeMap<(u32, GroupName), GroupSession> = BTreeMap::new();
+    let mut sessions: VecMap<(u32, GroupName), GroupSession> = VecMap::new();
     // Dropping a session would report that its process has died.
     let mut ended = Vec::new();
     while let Some(order) = orders.recv().await {
