@@ -99,6 +99,12 @@ fn master1_shows_the_split_and_what_prevents_it() {
 }
 
 #[test]
+fn a_run_with_a_split_brain_says_so_at_its_end() {
+    let out = good(&["run", "master1", "--seed", "0"]);
+    insta::assert_snapshot!("master1-split-brain", out);
+}
+
+#[test]
 fn split_brain_is_marked_where_it_begins() {
     let out = good(&["run", "cut", "--as", "3.1.7"]);
     insta::assert_snapshot!("cut", out);
@@ -174,7 +180,7 @@ fn all_nodes_are_abbreviated() {
     let script = "0s start 1; 1s cut 1,2,3 <> 1,2,3; 2s cut 1 > 2,3";
     let out = good(&["run", "--script", script]);
     assert!(out.contains("from all to all: nothing"), "{out}");
-    assert!(out.contains("to secondary and terciary: nothing"), "{out}");
+    assert!(out.contains("to master2 and master3: nothing"), "{out}");
 }
 
 /// Splits a line that only uses single quotes.
@@ -321,7 +327,7 @@ fn script_runs_on_custom_files() {
         out.contains("At the end: 1 alone (no quorum), 2 and 3 together (no quorum)"),
         "{out}"
     );
-    assert!(out.contains("No expectations"), "{out}");
+    assert!(out.contains("\nNo split brain, and"), "{out}");
 }
 
 #[test]
@@ -382,11 +388,11 @@ fn errors_in_files_are_shown_with_position() {
 fn verbs_without_effect_are_reported() {
     let script = "0s start 1; 5s start 1; 6s crash 3; 7s resume 1";
     let out = good(&["run", "--script", script]);
-    assert_eq!(out.matches("primary is started").count(), 1, "{out}");
+    assert_eq!(out.matches("master1 is started").count(), 1, "{out}");
     for vain in [
-        "primary should start, but is already running",
-        "terciary should be killed, but has no running daemon",
-        "primary should resume, but was not paused",
+        "master1 should start, but is already running",
+        "master3 should be killed, but has no running daemon",
+        "master1 should resume, but was not paused",
     ] {
         assert!(out.contains(vain), "{out}");
     }
@@ -603,8 +609,8 @@ fn svg_is_self_contained() {
         "{svg}"
     );
     assert!(
-        svg.contains("floating address on primary and secondary at once")
-            || svg.contains("primary and secondary"),
+        svg.contains("floating address on master1 and master2 at once")
+            || svg.contains("master1 and master2"),
         "{svg}"
     );
     assert!(!svg.contains("var(--"), "every colour is written out");

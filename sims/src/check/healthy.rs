@@ -116,7 +116,8 @@ impl Healthy {
 }
 
 /// Returns the times before `end` at which no machine holds a resource that one has held.
-pub(crate) fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
+#[must_use]
+pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
     // For each resource, its last holder and the end of the hold.
     let mut held: BTreeMap<&str, (NodeId, Instant)> = BTreeMap::new();
     let mut outages = Vec::new();
@@ -145,7 +146,8 @@ pub(crate) fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Insta
 }
 
 /// Returns true if a machine holds each of these resources at this time, which is the end of the history.
-pub(crate) fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
+#[must_use]
+pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
     resources.iter().all(|wanted| {
         let mut latest = history
             .records

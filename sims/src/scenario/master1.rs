@@ -1,6 +1,6 @@
-//! The report's split: on some days master1 runs in a group of its own, beside master2 and master3.
+//! The report's split: on some days the cluster starts with only master2 and master3, and master1 forms a group of its own.
 //!
-//! Another machine also has master1's address, and each of the others believes whichever answers its ARP request first. On real
+//! The most likely cause, though the report has no logs to prove it: another machine also has master1's address, and each of the others believes whichever answers its ARP request first. On real
 //! corosync 2.3.3, 2.4.3 and 3.1.7, all three met in 10 of 30 trials, and master1 was alone in 10.
 
 use std::time::Duration;
@@ -13,13 +13,19 @@ use crate::script::Verb;
 /// The scenario `master1`. Each seed is one day.
 pub const MASTER1: Scenario = Scenario {
     name: "master1",
-    sentence: "a forgotten guest also has master1's address, from before the cluster starts or from later on",
+    sentence: "another machine, such as a forgotten guest, also has master1's address",
     implementations: &Implementation::ALL,
     story: day,
 };
 
 /// The version that the report's date suggests.
 pub const REPORTED: Implementation = Implementation::Corosync2_4_3;
+
+/// The seed of the day that was reported: the second owner is there from the start, and only master2 and master3 come together.
+pub const REPORTED_DAY: u64 = 1;
+
+/// The seed of a worse day, which nobody reported: the second owner appears after all three have met, and `two_node` lets both sides act.
+pub const SPLIT_BRAIN_DAY: u64 = 0;
 
 fn day(draft: &mut Draft) -> Story {
     let script = if draft.rng.chance(500) {

@@ -22,8 +22,8 @@ mod twins;
 
 use std::time::Duration;
 
+use crate::Rng;
 use crate::implementation::Implementation;
-use crate::rng::Rng;
 use crate::setup::Setup;
 
 pub use case::{Case, Engine, Run};
@@ -31,7 +31,9 @@ pub use expect::{Expectation, ExpectationError};
 
 /// The report's corosync.conf, verbatim; `bindnetaddr` is that of the first node.
 pub const REPORT: &str = include_str!("conf/report.conf");
-/// The same file for a node that only lists itself.
+/// What the report calls nodes 1 to 3. Its corosync.conf has other names for them, which it took over from a tutorial.
+pub const REPORT_NAMES: [&str; 3] = ["master1", "master2", "master3"];
+/// The report's corosync.conf for a node that only lists itself.
 pub const ALONE: &str = include_str!("conf/alone.conf");
 
 /// A named scenario.
@@ -101,7 +103,7 @@ impl Draft {
         drawn.as_secs_f64()
     }
 
-    /// Returns true for ringwright, and for any implementation without `two_node`.
+    /// Returns true if exactly the majorities are quorate: for ringwright, and for any implementation without `two_node`.
     fn is_safe(&self) -> bool {
         !self.two_node || self.implementation == Implementation::Ringwright
     }

@@ -140,9 +140,15 @@ impl Outcome {
         groups.concat()
     }
 
-    /// Describes it: `1 alone (no quorum), 2 and 3 together (quorate)`.
+    /// Describes it by node ids: `1 alone (no quorum), 2 and 3 together (quorate)`.
     #[must_use]
     pub fn words(&self) -> String {
+        self.words_with(list)
+    }
+
+    /// Like [`Outcome::words`], but `list` puts each list of ascending node ids into words.
+    #[must_use]
+    pub fn words_with(&self, list: impl Fn(&[u32]) -> String) -> String {
         let mut groups: Vec<(Vec<u32>, &View)> = Vec::new();
         for (node, view) in &self.0 {
             match groups.iter_mut().find(|(_, known)| *known == view) {

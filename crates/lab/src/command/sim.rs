@@ -67,9 +67,9 @@ Examples:
 struct Run {
     #[command(flatten)]
     cluster: Cluster,
-    /// Seed for everything random; decimal, or hexadecimal such as 0x5eed
-    #[arg(long, default_value = "0", value_parser = number)]
-    seed: u64,
+    /// Seed for everything random; decimal, or hexadecimal such as 0x5eed [default: 0; for master1, 1: the reported day]
+    #[arg(long, value_parser = number)]
+    seed: Option<u64>,
     /// Print the timeline as one JSON object
     #[arg(long, conflicts_with = "verbose")]
     json: bool,
@@ -210,7 +210,9 @@ impl Sim {
                     html: run.html,
                     svg: run.svg,
                 };
-                sim::run(&Subject::from_args(&run.cluster.into())?, run.seed, &output)
+                let subject = Subject::from_args(&run.cluster.into())?;
+                let seed = run.seed.unwrap_or_else(|| subject.default_seed());
+                sim::run(&subject, seed, &output)
             }
             Action::Sweep(sweep) => sim::sweep(&sim::Options {
                 subject: Subject::from_args(&sweep.cluster.into())?,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::scenario::master1::{MASTER1, remedies};
-use ringwright_sims::scenario::{Case, Engine, Options, REPORT, Run, Scenario};
+use ringwright_sims::scenario::{Case, Engine, Options, REPORT, REPORT_NAMES, Run, Scenario};
 use ringwright_sims::schedule::Plan;
 use ringwright_sims::script::{Script, Verb, text};
 use ringwright_sims::{Implementation, Settings, Setup, Step, Timeline, Turmoil, World, run};
@@ -51,7 +51,14 @@ impl Subject {
     fn run_case(&self, case: &Case) -> Result<Run, Failure> {
         let Self { name, engine, .. } = self;
         let refused = |why| Failure::new(format!("{name} on {engine}: cannot express {why}"));
-        case.run_on(*engine).map_err(refused)
+        let mut run = case.run_on(*engine).map_err(refused)?;
+        // The scenarios' descriptions use the report's names, so the timeline must too.
+        if self.has_report_machines() {
+            for (lane, name) in run.timeline.lanes.iter_mut().zip(REPORT_NAMES) {
+                lane.name = name.into();
+            }
+        }
+        Ok(run)
     }
 
     /// Runs a seed of `master1` with each remedy, if it has the report's file and corosync.

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 
 use anstyle::{AnsiColor, Style};
 use ringwright_sims::scenario::Run;
+use ringwright_sims::scenario::master1::{REPORTED_DAY, SPLIT_BRAIN_DAY};
 use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html::{self, Page};
 use ringwright_trace::{figure, story};
@@ -17,6 +18,9 @@ use super::{UNEXPECTED, text};
 const BOLD: Style = Style::new().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::BrightRed.on_default().bold();
+
+/// Follows the remedies of `master1`.
+const NOT_PROVEN: &str = "This is the most likely cause of the reported split, not a proven one: the report has no logs.";
 
 /// Output options.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +41,7 @@ pub(crate) fn run(subject: &Subject, seed: u64, output: &RunOutput) -> Outcome {
     for (remedy, run) in subject.remedied(seed)? {
         report
             .remedied
-            .push([remedy.into(), text::result(&run.timeline)]);
+            .push((remedy, text::result(&run.timeline, true)));
     }
     let mut out = anstream::stdout().lock();
     if output.json {
@@ -70,7 +74,7 @@ pub(super) struct Report {
     parameters: String,
     pub(super) run: Run,
     /// Remedies, and the result of the same seed with each.
-    remedied: Vec<[String; 2]>,
+    remedied: Vec<(&'static str, [String; 2])>,
 }
 
 impl Report {
@@ -134,6 +138,60 @@ impl Report {
         lines
     }
 
+    /// Describes the end of the run.
+    fn result(&self) -> [String; 2] {
+        text::result(&self.run.timeline, self.subject.has_report_machines())
+    }
+
+    /// Prints the same day of `master1` with each remedy, and how to see other days.
+    fn print_remedies(&self, out: &mut dyn Write) -> std::io::Result<()> {
+        writeln!(out, "{BOLD}The same day{BOLD:#}")?;
+        for (remedy, [groups, address]) in &self.remedied {
+            writeln!(out, "  {remedy:<26}{groups}\n  {:<26}{address}", "")?;
+        }
+        writeln!(out, "\n{NOT_PROVEN}")?;
+        let days = [
+            ("The reported day", REPORTED_DAY),
+            ("A later split brain", SPLIT_BRAIN_DAY),
+        ];
+        for (day, seed) in days.into_iter().filter(|(_, seed)| *seed != self.seed) {
+            writeln!(out, "  {day:<26}ringwright sim run master1 --seed {seed}")?;
+        }
+        writeln!(
+            out,
+            "  {:<26}ringwright sim sweep master1 --seeds 0..100\n",
+            "How often each happens"
+        )
+    }
+
+    /// Prints whether the run was as expected, and whether two sides acted at once.
+    fn print_verdicts(&self, out: &mut dyn Write) -> std::io::Result<()> {
+        for (is_met, line) in self.verdicts() {
+            let (style, word) = if is_met {
+                (GOOD, "as expected    ")
+            } else {
+                (BAD, "NOT as expected")
+            };
+            writeln!(out, "{style}{word}{style:#}  {line}")?;
+        }
+        // The checkers allow a split brain that corosync.conf asks for, and a scenario may expect it. It is no good news all the same.
+        let alarms = story::alarms(&self.run.timeline);
+        for ((from, _), what) in &alarms {
+            writeln!(
+                out,
+                "{BAD}SPLIT BRAIN    {BAD:#}  from {}: {what}",
+                story::seconds(*from)
+            )?;
+        }
+        if alarms.is_empty() && self.expected.is_empty() && self.run.violation.is_none() {
+            writeln!(
+                out,
+                "No split brain, and the protocol kept its guarantees of membership and order."
+            )?;
+        }
+        Ok(())
+    }
+
     fn print(&self, out: &mut dyn Write, all: bool) -> std::io::Result<()> {
         let timeline = &self.run.timeline;
         writeln!(
@@ -143,38 +201,21 @@ impl Report {
             self.subject.sentence()
         )?;
         writeln!(out, "{}\n", self.conditions())?;
+        let [groups, address] = self.result();
         writeln!(
             out,
-            "At the end: {BOLD}{}{BOLD:#}.\n",
-            text::result(timeline)
+            "At the end: {BOLD}{groups};\n            {address}{BOLD:#}.\n"
         )?;
+        if !self.remedied.is_empty() {
+            self.print_remedies(out)?;
+        }
         text::story(out, timeline, all)?;
         writeln!(out)?;
         text::ends(out, timeline)?;
         writeln!(out)?;
         text::lost(out, timeline)?;
         writeln!(out)?;
-        if !self.remedied.is_empty() {
-            writeln!(out, "{BOLD}The same day{BOLD:#}")?;
-            for [remedy, result] in &self.remedied {
-                writeln!(out, "  {remedy:<26}{result}")?;
-            }
-            writeln!(
-                out,
-                "Other days: ringwright sim sweep master1 --seeds 0..100\n"
-            )?;
-        }
-        for (is_met, line) in self.verdicts() {
-            let (style, word) = if is_met {
-                (GOOD, "as expected    ")
-            } else {
-                (BAD, "NOT as expected")
-            };
-            writeln!(out, "{style}{word}{style:#}  {line}")?;
-        }
-        if self.expected.is_empty() && self.run.violation.is_none() {
-            writeln!(out, "No expectations; all invariants hold.")?;
-        }
+        self.print_verdicts(out)?;
         writeln!(out, "Digest  {}", self.run.digest)?;
         writeln!(out, "Replay  {}", self.subject.replay(self.seed))
     }
@@ -184,15 +225,15 @@ impl Report {
         let sentence = self.subject.sentence();
         page.text(&format!("{}: {sentence}.", self.subject.name));
         page.text(&format!("{}.", self.conditions()));
-        page.text(&format!(
-            "At the end: {}.",
-            text::result(&self.run.timeline)
-        ));
-        page.timeline("", "", &self.run.timeline);
+        page.text(&format!("At the end: {}.", self.result().join("; ")));
         if !self.remedied.is_empty() {
-            let rows: Vec<Vec<String>> = self.remedied.iter().map(|row| row.to_vec()).collect();
+            let row =
+                |(remedy, result): &(&str, [String; 2])| vec![(*remedy).into(), result.join("; ")];
+            let rows: Vec<Vec<String>> = self.remedied.iter().map(row).collect();
             page.table(&["The same day", "At the end"], &rows);
+            page.text(NOT_PROVEN);
         }
+        page.timeline("", "", &self.run.timeline);
         page.heading("Expected");
         let verdicts = self.verdicts();
         for (_, line) in verdicts.iter().filter(|(is_met, _)| !is_met) {

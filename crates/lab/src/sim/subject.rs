@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use ringwright_sims::scenario::Engine;
-use ringwright_sims::scenario::master1::{MASTER1, REPORTED};
+use ringwright_sims::scenario::master1::{MASTER1, REPORTED, REPORTED_DAY};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::text;
 use ringwright_sims::{Implementation, Setup};
@@ -170,12 +170,26 @@ impl Subject {
         self.name.parse().ok()
     }
 
+    /// Returns true if the machines are the three of the report.
+    pub(super) fn has_report_machines(&self) -> bool {
+        self.conf.is_none() && self.schedule().is_none()
+    }
+
+    /// Returns the seed that runs if none is given: for `master1`, the day that was reported.
+    pub(crate) fn default_seed(&self) -> u64 {
+        if self.name == MASTER1.name {
+            REPORTED_DAY
+        } else {
+            0
+        }
+    }
+
     /// Describes the implementation and the cluster in one line.
     pub(crate) fn conditions(&self) -> String {
         let software = story::implementation(self.implementation);
         let conf = match self.conf {
             _ if self.schedule().is_some() => "a random cluster",
-            None => "the report's corosync.conf (master1 is primary)",
+            None => "the report's corosync.conf",
             Some(_) => "another corosync.conf",
         };
         let mut text = format!("{software}, {conf}");

@@ -79,18 +79,29 @@ pub(crate) fn ends(out: &mut dyn Write, timeline: &Timeline) -> io::Result<()> {
     Ok(())
 }
 
-/// Describes the end of a run in one line.
-pub(crate) fn result(timeline: &Timeline) -> String {
-    let holders: Vec<String> = timeline.holders().iter().map(u32::to_string).collect();
+/// Describes the end of a run: the groups of nodes, and who has the floating address. Nodes are called by name or by id.
+pub(crate) fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
+    let call = |&node: &u32| {
+        if by_name {
+            story::name(timeline, node).to_owned()
+        } else {
+            node.to_string()
+        }
+    };
+    let list = |nodes: &[u32]| story::list(&nodes.iter().map(call).collect::<Vec<_>>());
+    let holders = timeline.holders();
     let address = match holders.len() {
         0 => "nobody has the floating address".to_owned(),
-        1 => format!("{} has the floating address", holders[0]),
-        _ => format!(
-            "{} have the floating address at once",
-            story::list(&holders)
-        ),
+        1 => format!("{} has the floating address", list(&holders)),
+        _ => format!("{} have the floating address at once", list(&holders)),
     };
-    format!("{}; {address}", timeline.outcome().words())
+    let outcome = timeline.outcome();
+    let groups = if by_name {
+        outcome.words_with(list)
+    } else {
+        outcome.words()
+    };
+    [groups, address]
 }
 
 /// Prints the losses by cause.

@@ -133,7 +133,7 @@ fn tooltip_describes_every_node() {
     browser.drag(at(&browser, 0.64, 0.5), &[]);
     let text = tip(&browser);
     for words in [
-        "primary and secondary hold the floating address at once",
+        "master1 and master2 hold the floating address at once",
         "operational · {1} quorate · ring 1.11 · floating address",
         "operational · {2,3} quorate · ring 2.11",
     ] {
@@ -145,13 +145,13 @@ fn tooltip_describes_every_node() {
     browser.drag(at(&browser, 0.5, 0.5), &[]);
     let text = tip(&browser);
     assert!(
-        text.contains("gather · {1,2,3} quorate") && text.contains("from secondary: cut"),
+        text.contains("gather · {1,2,3} quorate") && text.contains("from master2: cut"),
         "{text}"
     );
     // 10 s, the fault.
     browser.drag(at(&browser, 0.4, 0.5), &[]);
     assert!(
-        tip(&browser).contains("⚑ 10.000 s primary cut off from secondary and terciary"),
+        tip(&browser).contains("⚑ 10.000 s master1 cut off from master2 and master3"),
         "{}",
         tip(&browser)
     );
@@ -212,7 +212,7 @@ fn all_controls_work_with_keyboard() {
     browser.press(&[RIGHT, RIGHT]);
     assert!(tip(&browser).starts_with("0.500 s"), "{}", tip(&browser));
     let aloud = browser.text("return document.querySelector('[aria-live]').textContent");
-    assert!(aloud.contains("primary"), "{aloud}");
+    assert!(aloud.contains("master1"), "{aloud}");
     browser.press(&['+']);
     assert_ne!(range(&browser), "25.000 s in all");
     browser.press(&['0']);
@@ -229,7 +229,7 @@ fn all_controls_work_with_keyboard() {
     let named =
         browser.text("return document.querySelector('.stage svg').getAttribute('aria-label')");
     assert!(
-        named.contains("primary and secondary hold the floating address at once"),
+        named.contains("master1 and master2 hold the floating address at once"),
         "{named}"
     );
     let rows = browser.eval("return document.querySelectorAll('section.timeline tbody tr').length");
