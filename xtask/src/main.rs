@@ -10,7 +10,7 @@ const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in api/; --check"),
     (
         "audit",
-        "lints of tests, docs, the public API, licences, duplicates, each feature alone, the core without std, scripts, the workflow, the book",
+        "lints of tests, licences, duplicates, the core without std, scripts, the workflow, the book",
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
@@ -29,6 +29,10 @@ const TASKS: &[(&str, &str)] = &[
     (
         "failover",
         "fail-over of an address after nine faults, compared with Pacemaker; --docs updates docs/measurements/failover.md",
+    ),
+    (
+        "features",
+        "lint each crate with each of its features alone",
     ),
     ("fuzz", "run each fuzz target from its corpus; TIMES"),
     (
@@ -60,6 +64,10 @@ const TASKS: &[(&str, &str)] = &[
     (
         "mutants",
         "check that the checkers detect deliberate faults in the code; NAME",
+    ),
+    (
+        "outside",
+        "use the packaged crates and examples/lockd as a new user would; readme or lockd",
     ),
     (
         "patience",
@@ -111,7 +119,6 @@ const LONG: &[&str] = &[
     "env RINGWRIGHT_SCHEDULES=10000 cargo test --profile sim -p ringwright-sims --test simulations no_fault_costs",
     "cargo test -p ringwright-cli -p ringwright-explain -p ringwright-lab --locked -- --ignored long_",
     "env RINGWRIGHT_SCHEDULES=100000 cargo test --release -p ringwright-cluster",
-    "cargo test --manifest-path examples/lockd/Cargo.toml",
     "xtask/lockd",
     "xtask/mutants",
     "xtask/fuzz 6",
@@ -120,7 +127,7 @@ const LONG: &[&str] = &[
     "xtask/installed",
     "xtask/watchdog",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
-    "cargo build --release --locked",
+    "cargo build --workspace --release --locked",
     "cargo test --release -p ringwright-testbed --test lab -- --ignored --test-threads=1 --nocapture long_",
     "python3 xtask/patience",
     "python3 xtask/replicas --faults 60",
