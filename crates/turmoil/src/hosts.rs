@@ -98,15 +98,16 @@ impl Hosts {
         let (machines, address) = (&mut *self.0.borrow_mut(), sim.lookup(name));
         let system = System::new(Some(address), machines.clock_error, machines.rng.bits());
         machines.systems.insert(name.to_owned(), system.clone());
-        let has_second = machines.has_second_processes;
+        let (has_second, own_name) = (machines.has_second_processes, name.to_owned());
         sim.host(name, move || {
+            let name = own_name.clone();
             let (power, first) = (Power(system.clone()), software());
             let second = has_second.then(&software);
             async move {
                 let _installed = power.0.install();
                 tokio::select! {
                     biased;
-                    failed = serve_network(&power.0, address) => failed,
+                    failed = serve_network(&power.0, &name, address) => failed,
                     ended = in_process(run_processes(&power.0, first, second)) => ended,
                 }
             }
@@ -198,7 +199,7 @@ impl Frames {
 }
 
 /// Does the kernel's part of the network. Only returns with an error.
-async fn serve_network(system: &System, own: IpAddr) -> turmoil::Result {
+async fn serve_network(system: &System, name: &str, own: IpAddr) -> turmoil::Result {
     let any = match own {
         IpAddr::V4(_) => IpAddr::from(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::from(Ipv6Addr::UNSPECIFIED),
@@ -227,7 +228,7 @@ async fn serve_network(system: &System, own: IpAddr) -> turmoil::Result {
             let _ = socket.send_to(&datagram, (host, PORT)).await;
         }
     }
-    Err("a task has panicked".into())
+    Err(format!("a task has panicked on {name}; the test's output has its message").into())
 }
 
 /// Takes the time that a datagram of this length needs on a narrow link.

@@ -20,7 +20,7 @@ const GOOD: Style = AnsiColor::Green.on_default();
 const BAD: Style = AnsiColor::BrightRed.on_default().bold();
 
 /// Follows the remedies of `master1`.
-const NOT_PROVEN: &str = "This is the most likely cause of the reported split, not a proven one: the report has no logs.";
+const NOT_PROVEN: &str = "A second owner of the address is the report's most likely cause, not a proven one: it has no logs.";
 
 /// Output options.
 #[derive(Clone, Debug, Default)]
