@@ -5,7 +5,9 @@
 # Instead: each datagram breaks the link with that probability, and a break discards all that is under way. The busier the link, the
 #   more it loses:
 #
-#   X
+#   1 per ms: 17 % lost
+#   2 per ms: 29 % lost
+#   20 per ms: 77 % lost
 #
 # Needs cargo.
 set -euo pipefail
@@ -64,4 +66,6 @@ fn main() {
 END
 seen=$(CARGO_TARGET_DIR=target cargo run --quiet)
 echo "$seen"
-[ "$seen" = "X" ]
+[ "$seen" = "1 per ms: 17 % lost
+2 per ms: 29 % lost
+20 per ms: 77 % lost" ]

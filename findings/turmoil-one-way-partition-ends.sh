@@ -4,7 +4,8 @@
 # Expected: nothing passes in that direction until the test repairs it.
 # Instead: the first random failure of the link is repaired in both directions, and that ends the partition:
 #
-#   X
+#   fail_rate 0: 0 of 1000 cross the partition
+#   fail_rate 0.01: 779 of 1000 cross the partition
 #
 # Needs cargo.
 set -euo pipefail
@@ -64,4 +65,5 @@ fn main() {
 END
 seen=$(CARGO_TARGET_DIR=target cargo run --quiet)
 echo "$seen"
-[ "$seen" = "X" ]
+[ "$seen" = "fail_rate 0: 0 of 1000 cross the partition
+fail_rate 0.01: 779 of 1000 cross the partition" ]
