@@ -25,7 +25,7 @@ use core::borrow::Borrow;
 use core::ops::{Bound, Index, RangeBounds};
 use core::{fmt, slice};
 
-/// A map whose entries lie in a vector, in ascending order of their keys. Its methods behave like those of `BTreeMap`.
+/// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like `BTreeMap`'s method of the same name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 

@@ -24,7 +24,7 @@ pub struct Node {
     engine: Engine,
     members: BTreeMap<NodeId, Member>,
     quorate: bool,
-    /// The resource manager, if the configuration asks for one.
+    /// The resource manager; `None` if the configuration has no settings for resources.
     resources: Option<Resources>,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,

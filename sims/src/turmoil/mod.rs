@@ -2,7 +2,7 @@
 //! manager, leaders and replicas.
 //!
 //! [`Turmoil`] is a [`World`] like [`Step`](crate::Step), for scripts, scenarios and random schedules. It is slower, and coarser: a tick is a
-//! millisecond, and a datagram takes at least one.
+//! millisecond, and a datagram takes at least one tick.
 
 mod daemon;
 mod executor;

@@ -40,7 +40,7 @@ impl ResourceManager for NoManager {}
 /// The points at which a node involves its resource manager.
 #[expect(unused_variables, reason = "the default methods do nothing")]
 pub(crate) trait ResourceManager: Sized {
-    /// Creates the manager, if the configuration has settings for one.
+    /// Creates the manager. Returns `None` if the configuration has no settings for resources.
     fn start(config: &Config, now: Instant) -> Option<Self> {
         None
     }
@@ -64,7 +64,7 @@ pub(crate) trait ResourceManager: Sized {
         Continue(input)
     }
 
-    /// Applies a new nodelist and new timers. `settings` are those that the manager was started with.
+    /// Applies a new nodelist and new timers. `settings` are the manager's settings from its start, which a reload keeps.
     fn reconfigure(&mut self, settings: &manager::Settings, config: &Config) {}
 
     /// Tells the manager whether quorum currently takes a majority of the nodelist's votes.

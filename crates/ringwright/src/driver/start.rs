@@ -110,7 +110,8 @@ impl<T: Transport> Driver<T> {
         Ok(Self::launch(launch, transport, address))
     }
 
-    /// Like [`Driver::start`], but the node votes on leaders and shards from the start, and not only once its program asks for one.
+    /// Like [`Driver::start`], but the node votes on leaders and shards from the start. Otherwise it only begins to vote when its
+    /// program makes a call such as [`Node::lead`] or [`Node::assign`].
     ///
     /// # Errors
     /// As [`Driver::start`].
@@ -155,7 +156,7 @@ impl<T: Transport> Driver<T> {
         Ok(Self::launch(launch, transport, address))
     }
 
-    /// Like [`Driver::start_with`], but also records the node's inputs in a journal, if there is one.
+    /// Like [`Driver::start_with`], but also records the node's inputs in `journal`. With `None`, nothing is recorded.
     ///
     /// # Errors
     /// As [`Driver::start`].

@@ -58,7 +58,7 @@ struct Settings {
     node: Node,
     /// The replica's name, which is the same on all nodes.
     name: String,
-    /// The first voters; `None` for those of the cluster.
+    /// The replica's first voters; `None` if the replica follows the cluster's voters.
     among: Option<BTreeSet<u32>>,
     /// The directory of its files.
     directory: Option<PathBuf>,
