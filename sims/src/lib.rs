@@ -6,6 +6,7 @@
 pub mod check;
 mod cluster;
 pub mod convergence;
+pub mod coordination;
 mod digest;
 pub mod fuzz;
 mod history;

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod checkers;
+mod coordination;
 mod detection;
 mod distributions;
 mod earlier_life;

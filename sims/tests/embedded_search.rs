@@ -7,10 +7,11 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright::replica::OpenError;
 use ringwright::{ClusterError, Node, State};
 use ringwright_turmoil::{FaultKind, Roster, Search, Trial};
 use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -47,6 +48,12 @@ struct Notes {
     /// For the leadership and each shard: its last token, its host, and when that last found its term valid.
     terms: BTreeMap<Option<u8>, (u64, String, Duration)>,
     mistake: Option<String>,
+    /// The number of processes that were started.
+    processes: u64,
+    /// True once the operator has founded the cluster.
+    is_founded: bool,
+    /// The hosts whose replicas have had their votes, each with the last number of voters.
+    voting: BTreeMap<String, usize>,
 }
 
 fn now() -> Duration {
@@ -62,6 +69,10 @@ struct Program {
     name: String,
     roster: Roster,
     load: usize,
+    /// True if the cluster has grown from node 1, whose list still has no other node.
+    has_lone_founder: bool,
+    /// True if the program gives up calls after a while, and node 1 drops its candidacies for good.
+    drops_futures: bool,
     notes: Rc<RefCell<Notes>>,
 }
 
@@ -69,7 +80,10 @@ impl Program {
     /// Runs like a service that is started again a second after an error.
     async fn serve(self) -> turmoil::Result {
         loop {
-            let names = self.roster.names();
+            let mut names = self.roster.names();
+            if self.has_lone_founder && self.name == "n1" {
+                names.truncate(1);
+            }
             let peers = names.iter().map(|it| (id(it), it));
             let builder = Node::builder(id(&self.name))
                 .peers(peers)
@@ -90,14 +104,53 @@ impl Program {
 
     async fn count(&self, node: &Node) {
         let (count, load) = (0, "x".repeat(self.load));
-        let Ok(ledger) = node.replica("ledger", Ledger { count, load }).await else {
-            return;
+        // The backup only exists after the first command, and the setting stays in place from then on.
+        let opening = node.replica("ledger", Ledger { count, load });
+        let has_backup = self
+            .notes
+            .borrow()
+            .issued
+            .iter()
+            .any(|(_, by, _)| *by == self.name);
+        let opening = if has_backup {
+            opening.restore("/backup")
+        } else {
+            opening
         };
-        loop {
+        let ledger = match opening.await {
+            Ok(ledger) => ledger,
+            // A fault may damage the backup too, which is an error of the operator's.
+            Err(OpenError::Store(..)) if has_backup => {
+                let (count, load) = (0, "x".repeat(self.load));
+                let Ok(ledger) = node.replica("ledger", Ledger { count, load }).await else {
+                    return;
+                };
+                ledger
+            }
+            Err(_) => return,
+        };
+        let mut needs_backup = !has_backup && self.load == 0;
+        for turn in 0.. {
             let called = now();
-            if let Ok(number) = ledger.apply(()).await {
+            let is_dropped = self.drops_futures && turn % 3 == 1;
+            let patience = if is_dropped {
+                Duration::from_millis(turn % 7)
+            } else {
+                Duration::from_hours(1)
+            };
+            if let Ok(Ok(number)) = timeout(patience, ledger.apply(())).await {
                 let entry = (number, self.name.clone(), called..now());
                 self.notes.borrow_mut().issued.push(entry);
+                if let Some(status) = ledger.status().await.ok().filter(|it| it.has_vote) {
+                    self.notes
+                        .borrow_mut()
+                        .voting
+                        .insert(self.name.clone(), status.voters.len());
+                }
+                if std::mem::take(&mut needs_backup) {
+                    // The backup goes on without its future.
+                    let _ = timeout(Duration::ZERO, ledger.backup("/backup")).await;
+                }
             }
             sleep(Duration::from_millis(300)).await;
         }
@@ -106,6 +159,10 @@ impl Program {
     /// Does what an operator does after changing the list of hosts: tells the cluster.
     async fn operate(&self, node: &Node) -> Result<(), ClusterError> {
         let members = node.watch_members().await?;
+        let is_founder = self.has_lone_founder && self.name == "n1";
+        if is_founder && !std::mem::replace(&mut self.notes.borrow_mut().is_founded, true) {
+            node.found().await?;
+        }
         loop {
             sleep(Duration::from_secs(1)).await;
             let (names, known) = (self.roster.names(), members.borrow().clone());
@@ -124,20 +181,28 @@ impl Program {
     }
 
     async fn own(&self, node: &Node) -> Result<(), ClusterError> {
+        if self.drops_futures && self.name == "n1" {
+            drop(timeout(Duration::ZERO, node.lead("indexer")).await);
+            drop(timeout(Duration::ZERO, node.assign("shards", 0..4)).await);
+            node.ended().await;
+        }
         let (candidacy, shards) = (
             node.lead("indexer").await?,
             node.assign("shards", 0..4).await?,
         );
+        // Two machines may have the same name.
+        self.notes.borrow_mut().processes += 1;
+        let process = format!("process {} on {}", self.notes.borrow().processes, self.name);
         loop {
             if let Some(term) = candidacy.term() {
                 let mut notes = self.notes.borrow_mut();
                 notes.led.push((now(), self.name.clone()));
-                notes.on_term(None, term.token(), &self.name);
+                notes.on_term(None, term.token(), &process);
             }
             for (shard, term) in shards.owned() {
                 self.notes
                     .borrow_mut()
-                    .on_term(Some(shard), term.token(), &self.name);
+                    .on_term(Some(shard), term.token(), &process);
             }
             // All hosts look at the same moments.
             sleep(Duration::from_millis(
@@ -242,19 +307,23 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
             name: name.clone(),
             roster: trial.roster(),
             load: if is_large { 4 << 20 } else { 0 },
+            has_lone_founder: trial.seed() % 8 == 4,
+            drops_futures: trial.seed() % 8 == 3,
             notes: notes.clone(),
         };
         trial.host(&mut sim, name, move || program.clone().serve());
     }
     // The first start needs all hosts.
     until_all_serve(&mut sim, &notes, &names, limit)?;
+    // A cluster that grows from one node needs a while until all vote.
+    until_all_vote(&mut sim, &notes, hosts, limit * hosts)?;
     let start = sim.elapsed();
     trial.run(&mut sim)?;
     notes.borrow().check_safety()?;
     notes
         .borrow()
         .check_service(trial.spared(), &(start..sim.elapsed()), limit)?;
-    // A stranger stops, until an operator deletes its files.
+    // A stranger is ignored, until an operator deletes its files.
     let is_stranger = |host: &String| {
         trial
             .faults()
@@ -270,6 +339,30 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
     let others: Vec<_> = names.into_iter().filter(|it| !is_stranger(it)).collect();
     until_all_serve(&mut sim, &notes, &others, limit)?;
     Ok(notes.borrow().check_safety()?)
+}
+
+/// Runs until the replicas of this many hosts all vote.
+fn until_all_vote(
+    sim: &mut Sim<'_>,
+    notes: &RefCell<Notes>,
+    hosts: u32,
+    limit: Duration,
+) -> turmoil::Result {
+    let (end, hosts) = (sim.elapsed() + limit, hosts as usize);
+    while notes
+        .borrow()
+        .voting
+        .values()
+        .filter(|it| **it == hosts)
+        .count()
+        < hosts
+    {
+        if sim.elapsed() > end {
+            return Err(format!("not all hosts vote at {end:?}").into());
+        }
+        sim.step()?;
+    }
+    Ok(())
 }
 
 /// Runs until each of these hosts has issued another number, and one leads.
@@ -304,6 +397,12 @@ fn seeds(usually: u64) -> Range<u64> {
 
 #[test]
 fn a_program_keeps_its_promises_under_all_faults() {
-    let kinds = [FaultKind::USUAL, FaultKind::DAMAGE, FaultKind::OPERATORS].concat();
-    Search::new(seeds(2)).faults(&kinds).run(trial);
+    let kinds = [
+        FaultKind::USUAL,
+        FaultKind::DAMAGE,
+        FaultKind::OPERATORS,
+        FaultKind::REPLACEMENTS,
+    ]
+    .concat();
+    Search::new(seeds(5)).faults(&kinds).run(trial);
 }

@@ -45,6 +45,7 @@ fn packages() -> Vec<PathBuf> {
     packages.extend(
         [
             "sims",
+            "sims/model",
             "benches",
             "examples/board",
             "examples/demo",
@@ -64,7 +65,7 @@ fn packages_have_only_allowed_dependencies() {
         ("knet", "map totem"),
         ("ipc", "totem"),
         ("manager", "cib totem placement"),
-        ("node", "totem manager"),
+        ("node", "map totem manager replica cluster"),
         ("config", "totem"),
         ("linux", "cib node ringwright"),
         ("cib", ""),
@@ -97,6 +98,7 @@ fn packages_have_only_allowed_dependencies() {
             "sims",
             "map totem knet node config ringwright placement turmoil",
         ),
+        ("model", "node sims"),
         ("benches", "totem knet node placement sims"),
         ("board", "ringwright"),
         ("demo", "totem config"),

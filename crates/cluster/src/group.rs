@@ -12,7 +12,7 @@ use crate::balance::{Bin, Load, balance};
 pub const ITEMS_MAX: usize = 1024;
 
 /// An item in an [`Offer`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Piece {
     /// Its name within the group.
     pub key: Vec<u8>,
@@ -23,7 +23,7 @@ pub struct Piece {
 }
 
 /// The items that a process is ready to own. Where offers differ in an item's weight or number, the latest holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Offer {
     /// The items.
     pub pieces: Vec<Piece>,
@@ -32,7 +32,7 @@ pub struct Offer {
 }
 
 /// The owner of an item.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Owner {
     /// Its node.
     pub node: u32,
@@ -43,7 +43,7 @@ pub struct Owner {
     pub(crate) is_recalled: bool,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Item {
     weight: u32,
     apart: Option<u64>,
@@ -65,7 +65,7 @@ impl Item {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Candidate {
     pub(crate) process: u64,
     /// The process's own number for its offer.
@@ -73,7 +73,7 @@ pub(crate) struct Candidate {
     capacity: u64,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Group {
     pub(crate) candidates: VecMap<u32, Candidate>,
     pub(crate) items: VecMap<Vec<u8>, Item>,
@@ -108,6 +108,13 @@ impl Group {
     pub(crate) fn release(&mut self, is_released: impl Fn(&Owner) -> bool) {
         for item in self.items.values_mut() {
             item.owner.take_if(|it| is_released(it));
+        }
+    }
+
+    /// Recalls all items, so that they get new tokens.
+    pub(crate) fn recall_all(&mut self) {
+        for owner in self.items.values_mut().filter_map(|it| it.owner.as_mut()) {
+            owner.is_recalled = true;
         }
     }
 

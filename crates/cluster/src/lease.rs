@@ -19,16 +19,17 @@ const ROUND_TRIPS: u32 = 6;
 const CALM: Duration = Duration::from_secs(30);
 
 /// A request for a promise, or the promise, which repeats the request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Datagram {
-    pub(crate) is_promise: bool,
+    /// In a promise, the identity of the voter's disk; `None` in a request.
+    pub(crate) promised_by: Option<u64>,
     pub(crate) process: u64,
     pub(crate) epoch: u64,
     pub(crate) span: Span,
 }
 
 /// When a request has left, by its sender's clock, and how long the promise is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Span {
     pub(crate) asked: Duration,
     pub(crate) length: Duration,
@@ -41,7 +42,8 @@ impl Span {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lease {
     /// The length to ask for, its lower limit, and when it was last needed.
     pub(crate) length: Duration,
@@ -151,6 +153,7 @@ impl Lease {
         if common.end() <= self.end() {
             return;
         }
+        assert!(common.length <= self.length, "a lease is longer than asked");
         self.held = common;
         let needed = now.saturating_sub(span.asked) * ROUND_TRIPS;
         // The requests that have waited out one pause count once.

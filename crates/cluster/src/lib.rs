@@ -18,6 +18,9 @@
 //! promises nothing to a process of an earlier one, and the next change waits until the promises of a majority from earlier epochs have
 //! ended. So no lease rests on voters that are two changes old.
 //!
+//! A vote belongs to a disk. When a node joins with another disk, an epoch begins too. The old machine may still be running, and making
+//! promises. So the reports of that node don't count until a majority of the others has seen the promises of earlier epochs end.
+//!
 //! Clocks may differ in their rates by 3 %. Source: Gray and Cheriton, "Leases", 1989; Burrows, "The Chubby Lock Service", 2006.
 #![no_std]
 
@@ -33,4 +36,4 @@ mod registry;
 pub use group::{ITEMS_MAX, Offer, Owner, Piece};
 pub use lease::{Datagram, LEASE_MIN};
 pub use member::{Loss, Member, Output};
-pub use registry::{Command, Peer, Profile, Refusal, Registry, Role};
+pub use registry::{Command, CreatedReplica, Peer, Profile, REPLICAS_MAX, Refusal, Registry, Role};

@@ -14,8 +14,13 @@ use crate::lease::{Datagram, Lease};
 use crate::promises::Promises;
 use crate::registry::{Command, Profile, Registry};
 
+/// If a backup has higher tokens than the time of day explains, tokens jump by a multiple of this: about a year in microseconds. That
+/// also passes the tokens that the lost cluster gave out after the backup.
+const TOKEN_JUMP: u64 = 1 << 45;
+
 /// Something that the caller must do, in order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Send this datagram to a node. It may be lost, repeated or late.
     Send(u32, Datagram),
@@ -35,7 +40,8 @@ pub enum Output {
 }
 
 /// Why a process has lost an item.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Loss {
     /// Its program has let go, resigned or left.
     LetGo,
@@ -43,6 +49,8 @@ pub enum Loss {
     Taken,
     /// Its lease has run out, or the others have given it up.
     Lapsed,
+    /// Its program has hung.
+    Hung,
 }
 
 impl fmt::Display for Loss {
@@ -51,11 +59,13 @@ impl fmt::Display for Loss {
             Self::LetGo => "it has let go",
             Self::Taken => "it was asked to let go, and hasn't in time",
             Self::Lapsed => "no majority of the voters has renewed its lease in time",
+            Self::Hung => "its program hangs",
         })
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Wish {
     version: u64,
     offer: Offer,
@@ -63,14 +73,16 @@ struct Wish {
 }
 
 /// An item that the program may use, and when that ends if it is recalled.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Held {
     group: String,
     deadline: Option<Duration>,
 }
 
 /// A process of the cluster. Drain [`Member::poll_output`] after each call. Times are relative to any fixed moment.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member {
     me: u32,
     nonce: u64,
@@ -78,6 +90,10 @@ pub struct Member {
     wishes: VecMap<String, Wish>,
     versions: u64,
     is_leaving: bool,
+    /// True while the program hangs. Its offers are withdrawn meanwhile.
+    is_hung: bool,
+    /// The highest token in a backup that this process has restored; 0 if there is none.
+    restored_token: u64,
     /// The registry as it was when this node last served, its voters, and this process's number in it.
     registry: Option<Arc<Registry>>,
     voters: BTreeSet<u32>,
@@ -100,10 +116,13 @@ impl Member {
         Self {
             me,
             nonce,
+            promises: Promises::new(me, profile.disk, now),
             profile,
             wishes: VecMap::new(),
             versions: 0,
             is_leaving: false,
+            is_hung: false,
+            restored_token: 0,
             registry: None,
             voters: BTreeSet::new(),
             process: None,
@@ -112,7 +131,6 @@ impl Member {
             held: VecMap::new(),
             issued: 0,
             lease: Lease::new(),
-            promises: Promises::new(me, now),
             outputs: VecDeque::new(),
         }
     }
@@ -122,9 +140,25 @@ impl Member {
         self.outputs.pop_front()
     }
 
-    /// Returns what this process tells the others, to change it.
-    pub fn profile_mut(&mut self) -> &mut Profile {
-        &mut self.profile
+    /// Replaces the program's own data in this process's profile.
+    pub fn set_data(&mut self, data: Vec<u8>) {
+        self.profile.data = data;
+    }
+
+    /// Replaces the fingerprint of the newest key in this process's profile.
+    pub fn set_key(&mut self, key: u32) {
+        self.profile.key = key;
+    }
+
+    /// Says whether the program hangs. While it does, this process owns nothing, but still votes.
+    pub fn set_hung(&mut self, is_hung: bool) {
+        self.is_hung = is_hung;
+        self.lose(Loss::Hung, |_, _| is_hung);
+    }
+
+    /// The program has restored a backup from a cluster whose tokens had reached this number. All further tokens are to be higher.
+    pub fn on_restore(&mut self, token: u64) {
+        self.restored_token = self.restored_token.max(token);
     }
 
     /// Returns until when the program may use its items.
@@ -142,9 +176,14 @@ impl Member {
         self.lease.set_least(least);
     }
 
-    /// Returns the groups in which it has made an offer.
-    pub fn groups(&self) -> impl Iterator<Item = &str> {
-        self.wishes.keys().map(String::as_str)
+    /// Returns true if it has made an offer in any group.
+    pub fn has_offers(&self) -> bool {
+        !self.wishes.is_empty()
+    }
+
+    /// Returns the offer in a group, unless the program hangs.
+    fn wish(&self, group: &str) -> Option<&Wish> {
+        self.wishes.get(group).filter(|_| !self.is_hung)
     }
 
     /// Offers to own items of a group, in place of an earlier offer. After a recall, the program has `grace` to let go.
@@ -228,8 +267,10 @@ impl Member {
         let Some(registry) = &self.registry else {
             return;
         };
-        if datagram.is_promise {
-            if (Some(datagram.process), datagram.epoch) == (self.process, registry.epoch) {
+        if let Some(disk) = datagram.promised_by {
+            if (Some(datagram.process), datagram.epoch) == (self.process, registry.epoch)
+                && registry.has_vote(from, disk)
+            {
                 self.lease
                     .on_promise(now, from, datagram.span, &self.voters);
             }
@@ -280,7 +321,7 @@ impl Member {
                     now,
                     voter,
                     Datagram {
-                        is_promise: false,
+                        promised_by: None,
                         process,
                         epoch,
                         span,
@@ -331,8 +372,11 @@ impl Member {
         let mut new: Vec<_> = own.collect();
         new.sort_by_key(|(.., it)| it.token);
         for (group, key, owner) in new {
+            assert!(now < self.lease.end(), "an item is issued without a lease");
             self.issued = owner.token;
-            if !owner.is_recalled && self.wishes.contains_key(group) {
+            // The registry is about to replace a token that is no higher than those of a restored backup.
+            if !owner.is_recalled && self.wish(group).is_some() && owner.token > self.restored_token
+            {
                 self.held.insert(
                     owner.token,
                     Held {
@@ -347,6 +391,25 @@ impl Member {
                 });
             }
         }
+    }
+
+    /// Panics if an invariant doesn't hold.
+    pub fn check(&self) {
+        for (token, held) in &self.held {
+            assert!(
+                self.owned.contains_key(token),
+                "the program has an item that the registry doesn't give it"
+            );
+            assert!(*token <= self.issued, "an item was never issued");
+            assert!(
+                self.wish(&held.group).is_some(),
+                "the program has an item that it doesn't want"
+            );
+        }
+        assert!(
+            self.process.is_some() || self.owned.is_empty(),
+            "a process that is given up owns an item"
+        );
     }
 
     /// Returns what the registry lacks. Apply these commands in order, and call this again after the next [`Member::on_registry`].
@@ -374,6 +437,13 @@ impl Member {
         let Some(process) = self.process else {
             return commands;
         };
+        let above = self.restored_token;
+        if registry.last_token() <= above {
+            // Whole jumps from the time of day, so that a later restore of the same backup gets higher tokens than this one.
+            let jumps = above.checked_sub(floor).map_or(0, |it| it / TOKEN_JUMP + 2);
+            let floor = floor.saturating_add(jumps.saturating_mul(TOKEN_JUMP));
+            commands.push(Command::RaiseTokens { above, floor });
+        }
         let offered =
             |group: &str| Some(registry.groups.get(group)?.candidates.get(&node)?.version);
         let withdrawn = registry
@@ -381,7 +451,7 @@ impl Member {
             .keys()
             .filter(|it| !self.wishes.contains_key(*it));
         for group in self.wishes.keys().chain(withdrawn) {
-            let wish = self.wishes.get(group);
+            let wish = self.wish(group);
             if offered(group) != wish.map(|it| it.version) {
                 let offer = wish.map(|it| (it.version, it.offer.clone()));
                 commands.push(Command::Offer {

@@ -9,9 +9,12 @@ use ringwright_map::VecMap;
 use crate::lease::Datagram;
 use crate::registry::{Command, Process, Registry};
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Promises {
     me: u32,
+    /// The identity of this node's disk.
+    disk: u64,
     /// When this process has started. The one before it may have promised anything until then.
     started: Duration,
     /// When the promise to each process ends, and those to which none is made any more.
@@ -22,9 +25,10 @@ pub(crate) struct Promises {
 }
 
 impl Promises {
-    pub(crate) fn new(me: u32, now: Duration) -> Self {
+    pub(crate) fn new(me: u32, disk: u64, now: Duration) -> Self {
         Self {
             me,
+            disk,
             started: now,
             ends: VecMap::new(),
             closed: BTreeSet::new(),
@@ -64,7 +68,8 @@ impl Promises {
         if process.node != from || is_given_up || request.epoch < registry.epoch {
             return None;
         }
-        (request.is_promise, request.span.length) = (true, request.span.length.min(process.lease));
+        request.promised_by = Some(self.disk);
+        request.span.length = request.span.length.min(process.lease);
         let end = self.ends.entry(request.process).or_default();
         *end = (now + request.span.length).max(*end);
         Some(request)
@@ -76,20 +81,20 @@ impl Promises {
         registry: &'a Registry,
         members: &'a BTreeSet<u32>,
     ) -> impl Iterator<Item = (Duration, Command)> + 'a {
-        let by = self.me;
+        let (by, disk) = (self.me, self.disk);
         let lapsed = registry.processes.iter().filter_map(move |(&process, it)| {
             let is_due = match &it.lapsed {
                 Some(reporters) => !reporters.contains(&by),
                 None => !members.contains(&it.node) || self.closed.contains(&process),
             };
-            is_due.then(|| (self.end(process, it), Command::Lapsed { process, by }))
+            is_due.then(|| (self.end(process, it), Command::Lapsed { process, by, disk }))
         });
         let seen = self
             .epoch
             .filter(|_| !registry.is_settled() && !registry.seen.contains(&by));
-        let reports = lapsed.chain(seen.map(|(epoch, at)| (at, Command::Seen { epoch, by })));
+        let reports = lapsed.chain(seen.map(|(epoch, at)| (at, Command::Seen { epoch, by, disk })));
         // What a node without a vote knows isn't enough to give anybody up.
-        let is_voter = registry.voters().contains(&by);
+        let is_voter = registry.has_vote(by, disk);
         reports.filter(move |_| is_voter)
     }
 
@@ -117,6 +122,8 @@ impl Promises {
         let reports: Vec<_> = due.map(|(_, report)| report).collect();
         for report in &reports {
             if let Command::Lapsed { process, .. } = report {
+                let end = self.ends.get(process).copied().unwrap_or_default();
+                assert!(end <= now, "a promise is reported before its end");
                 self.closed.insert(*process);
             }
         }

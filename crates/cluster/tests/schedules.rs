@@ -76,7 +76,11 @@ impl World {
             99 + self.random.below(3),
             self.random.below(u32::MAX).into(),
         );
-        let mut member = Member::new(self.now * rate / 100, node, nonce, Profile::default());
+        let profile = Profile {
+            disk: node.into(),
+            ..Profile::default()
+        };
+        let mut member = Member::new(self.now * rate / 100, node, nonce, profile);
         for (group, count) in [("leader", 1), ("shards", SHARDS)] {
             let pieces = (0..count)
                 .map(|it| Piece {
@@ -110,6 +114,7 @@ impl World {
     fn commit(&mut self, command: Command) {
         // An operator's command may be refused.
         let _ = Arc::make_mut(&mut self.registry).apply(command);
+        self.registry.check();
         self.committed += 1;
     }
 
@@ -171,6 +176,7 @@ impl World {
             host.member.on_datagram(now, from, datagram);
         }
         host.member.on_timeout(now);
+        host.member.check();
         let is_late = is_stormy && self.random.below(3) == 0;
         if host.side != 0 || is_late {
             return;

@@ -9,6 +9,7 @@ use ringwright_totem::NodeId;
 
 use crate::LINKS_MAX;
 use crate::crowd::Crowd;
+use crate::identity::Identity;
 
 /// Maximum number of nodes, as in the ring.
 pub const NODES_MAX: usize = 384;
@@ -99,6 +100,7 @@ pub struct Config {
     pub(crate) block_unlisted: bool,
     pub(crate) detours: bool,
     pub(crate) reports_callers: bool,
+    pub(crate) identity: Option<Identity>,
     links: VecMap<u8, LinkOptions>,
     pub(crate) nodes: VecMap<NodeId, [Option<SocketAddr>; LINKS_MAX]>,
 }
@@ -143,6 +145,7 @@ impl Config {
             block_unlisted: true,
             detours: true,
             reports_callers: false,
+            identity: None,
             links: VecMap::new(),
             nodes: VecMap::new(),
         }
@@ -187,6 +190,14 @@ impl Config {
     #[must_use]
     pub fn with_mtu_interval(mut self, interval: Duration) -> Self {
         self.mtu_interval = interval;
+        self
+    }
+
+    /// Gives this node an identity. It then only has links to nodes with an identity, and neither to those of another cluster nor to
+    /// retired disks. Default: none, as corosync has none.
+    #[must_use]
+    pub fn with_identity(mut self, identity: Identity) -> Self {
+        self.identity = Some(identity);
         self
     }
 

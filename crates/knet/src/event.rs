@@ -167,7 +167,21 @@ pub enum Event {
     },
     /// The last datagram is a ping with the cluster's credentials, from a node that isn't configured, or to which no link works. It may be
     /// a replay: only an answer to a ping shows that the node is at its sender's address. See [`Config::with_callers`].
-    Caller(NodeId),
+    Caller {
+        /// The node.
+        node: NodeId,
+        /// True if its [identity](crate::Identity) has a cluster.
+        has_cluster: bool,
+    },
+    /// The last datagram is a ping from this retired disk. [`Knet::dismiss`](crate::Knet::dismiss) tells its sender so.
+    RetiredCaller {
+        /// The node whose vote the disk had.
+        node: NodeId,
+        /// The disk.
+        disk: u64,
+    },
+    /// A node of the cluster says that this node's disk is retired.
+    Retired,
     /// Datagrams were dropped. Each reason is reported at once, then at most once a minute.
     Dropped {
         /// Why they were dropped.
@@ -214,11 +228,15 @@ pub enum DropReason {
     Misdirected,
     /// The link has not answered this node's pings yet.
     Early,
+    /// Its sender has the cluster's credentials, but the [identity](crate::Identity) of another cluster, or none.
+    OtherCluster,
+    /// Its sender's disk is retired.
+    Retired,
 }
 
 impl DropReason {
     /// Number of reasons.
-    pub(crate) const KINDS: usize = 8;
+    pub const KINDS: usize = 10;
 
     pub(crate) const fn index(self) -> usize {
         match self {
@@ -230,6 +248,8 @@ impl DropReason {
             Self::Compression(_) => 5,
             Self::Misdirected => 6,
             Self::Early => 7,
+            Self::OtherCluster => 8,
+            Self::Retired => 9,
         }
     }
 }

@@ -109,7 +109,7 @@ impl Host {
                 .map(|index| former.swap_remove(index));
             let (priority, timing) = (config.priority_of(number), config.timing(number));
             let mut link =
-                kept.unwrap_or_else(|| Link::new(now, number, address, priority, timing));
+                kept.unwrap_or_else(|| Link::new(now, self.id, number, address, priority, timing));
             (link.priority, link.timing, link.crowd) = (priority, timing, config.crowd());
             self.links.push(link);
         }

@@ -87,6 +87,7 @@ mod fragment;
 mod fresh;
 mod host;
 mod hosts;
+mod identity;
 mod inbox;
 mod knet;
 mod link;
@@ -105,6 +106,7 @@ pub use config::{Config, ConfigError, LinkOptions, LinkTiming, Mode, NODES_MAX, 
 pub use crypto::Opener;
 pub use crypto::{Cipher, Credentials, Hash, Key, Slots, Suite};
 pub use event::{Cause, DropReason, Event, Input, Output, Rejected, Rekey};
+pub use identity::Identity;
 pub use inbox::{Inbox, Received};
 pub use knet::{Knet, MESSAGE_LEN_MAX};
 pub use packet::LINKS_MAX;

@@ -13,8 +13,8 @@
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use ringwright_totem::Instant;
 use ringwright_totem::ring::LinkHint;
+use ringwright_totem::{Instant, NodeId};
 
 use crate::Cause;
 use crate::config::LinkTiming;
@@ -86,6 +86,8 @@ enum Need {
 /// One link to one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Link {
+    /// The node at its other end.
+    pub(crate) node: NodeId,
     pub(crate) number: u8,
     pub(crate) address: SocketAddr,
     pub(crate) priority: u8,
@@ -132,12 +134,14 @@ pub(crate) struct Link {
 impl Link {
     pub(crate) fn new(
         now: Instant,
+        node: NodeId,
         number: u8,
         address: SocketAddr,
         priority: u8,
         timing: LinkTiming,
     ) -> Self {
         Self {
+            node,
             number,
             address,
             priority,

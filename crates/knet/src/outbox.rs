@@ -10,6 +10,7 @@ use ringwright_totem::wire::Arena;
 use ringwright_totem::{Instant, NodeId};
 
 use crate::crypto::Slots;
+use crate::identity::Badge;
 use crate::link::Link;
 use crate::mtu;
 use crate::packet::{Body, Data, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
@@ -24,6 +25,8 @@ const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 pub(crate) struct Outbox {
     /// This node's id in packets.
     me: u16,
+    /// What pings and pongs say about this node, if it has an identity.
+    pub(crate) badge: Option<Badge>,
     pub(crate) slots: Slots,
     pub(crate) arena: Arena,
     /// Scratch space for packets.
@@ -38,6 +41,7 @@ impl Outbox {
     pub(crate) fn new(me: NodeId, slots: Slots) -> Self {
         Self {
             me: number(me),
+            badge: None,
             slots,
             arena: Arena::default(),
             buffer: Vec::new(),
@@ -50,6 +54,27 @@ impl Outbox {
     /// Encrypts a packet. `patch` may change its bytes before that.
     pub(crate) fn seal(&mut self, body: Body<'_>, patch: impl FnOnce(&mut [u8])) -> Bytes {
         let write = encode(self.me, body, patch);
+        self.slots
+            .seal_each(&mut self.buffer, [write], &mut self.stats);
+        self.arena.copy(&self.buffer)
+    }
+
+    /// Encrypts a ping or a pong for a node, with this node's badge if it has one. The badge may tell the receiver that its disk is `retired`.
+    pub(crate) fn seal_with_badge(
+        &mut self,
+        body: Body<'_>,
+        to: NodeId,
+        retired: Option<u64>,
+    ) -> Bytes {
+        let (node, badge) = (self.me, self.badge);
+        let write = |buffer: &mut Vec<u8>| {
+            let start = buffer.len();
+            Packet { node, body }.encode(buffer);
+            if let Some(mut badge) = badge {
+                (badge.to, badge.retired) = (number(to), retired);
+                badge.encode(buffer, start);
+            }
+        };
         self.slots
             .seal_each(&mut self.buffer, [write], &mut self.stats);
         self.arena.copy(&self.buffer)
@@ -92,14 +117,14 @@ impl Outbox {
             timed,
             number: 0,
         };
-        let bytes = self.seal(Body::Ping(ping), |_| ());
+        let bytes = self.seal_with_badge(Body::Ping(ping), link.node, None);
         link.ping(now);
         link.stats.sent.ping.add(bytes.len());
         self.transmit(link, PacketType::Ping, bytes);
     }
 
     pub(crate) fn pong(&mut self, link: &mut Link, ping: Ping, number: u32) {
-        let bytes = self.seal(Body::Pong(Ping { number, ..ping }), |_| ());
+        let bytes = self.seal_with_badge(Body::Pong(Ping { number, ..ping }), link.node, None);
         link.stats.sent.pong.add(bytes.len());
         self.transmit(link, PacketType::Pong, bytes);
     }

@@ -153,8 +153,8 @@ pub struct Stats {
     pub compressed_bytes: u64,
     /// Their bytes after decompression.
     pub expanded_bytes: u64,
-    /// Datagrams dropped, one count for each [`DropReason`](crate::DropReason), in their order.
-    pub dropped: [u64; 8],
+    /// Datagrams dropped, one count for each [`DropReason`], in their order.
+    pub dropped: [u64; DropReason::KINDS],
 }
 
 impl Stats {

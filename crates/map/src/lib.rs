@@ -26,7 +26,7 @@ use core::ops::{Bound, Index, RangeBounds};
 use core::{fmt, slice};
 
 /// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like `BTreeMap`'s method of the same name.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> VecMap<K, V> {

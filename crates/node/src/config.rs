@@ -138,8 +138,8 @@ impl Config {
         self
     }
 
-    /// Lets the caller decide on the quorum in place of votequorum, with [`Input::Quorate`](crate::Input::Quorate). The node starts
-    /// without one.
+    /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no quorum until
+    /// [`Input::Coordination`](crate::Input::Coordination) has started its cluster.
     #[must_use]
     pub fn with_told_quorum(mut self) -> Self {
         (self.quorum, self.is_quorum_told) = (None, true);

@@ -7,7 +7,7 @@ use ringwright_totem as totem;
 use ringwright_totem::wire::service::cfg::KillReason;
 use ringwright_totem::{Event, LinkHint, NodeId, QuorumCall, Stable, Target, group};
 
-use crate::{Config, GroupName, manager};
+use crate::{Config, GroupName, coordination, manager};
 
 /// An event, passed in with the time it happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,8 +61,8 @@ pub enum Input {
     },
     /// A votequorum call from an operator or this node's quorum device.
     Quorum(QuorumCall),
-    /// This partition has a quorum, or has none; [`Event::Quorum`] reports it. Ignored without [`Config::with_told_quorum`].
-    Quorate(bool),
+    /// Input for the node's replicas, leaders and shards.
+    Coordination(Box<coordination::Input>),
     /// An operator asks all members to reread corosync.conf, like `corosync-cfgtool -R`. Every member, including this one, gets
     /// [`Event::Reload`].
     Reload,
@@ -84,7 +84,7 @@ pub enum Input {
     Reconfigure(Box<Config>),
     /// Input for the resource manager. Without one, changes are refused and everything else is ignored.
     Resource(manager::Input),
-    /// This node leaves cleanly: resources are stopped and pending messages sent. [`Output::Left`] is the last output.
+    /// This node leaves cleanly: leaderships are given up, resources are stopped and pending messages sent. [`Output::Left`] is the last output.
     Leave,
 }
 
@@ -114,6 +114,8 @@ pub enum Output {
     Event(Event),
     /// Output of the resource manager. There is none without the feature `resources`.
     Resource(Box<manager::Output>),
+    /// Output of the node's replicas, leaders and shards. There is none before the first [`Input::Coordination`].
+    Coordination(Box<coordination::Output>),
     /// This node has left the ring: stop.
     Left,
 }

@@ -4,6 +4,8 @@
 //! crate `ringwright` does that over UDP with tokio; `examples/three_in_memory.rs` does it without either. Two nodes
 //! given the same inputs at the same times produce the same outputs.
 //!
+//! The node also runs the replicas, leaders and shards of the crate `ringwright`. That part, the module `coordination`, is internal.
+//!
 //! With the feature `resources`, which is on by default, a node also has a resource [`manager`].
 #![no_std]
 
@@ -13,6 +15,8 @@ extern crate std;
 
 mod cmap;
 mod config;
+#[doc(hidden)]
+pub mod coordination;
 mod io;
 mod member;
 mod node;

@@ -3,13 +3,18 @@
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use core::ops::ControlFlow::{Break, Continue};
+use core::ops::ControlFlow::{self, Break, Continue};
+use core::time::Duration;
 
 use ringwright_totem as totem;
-use ringwright_totem::ring::{Cause, Configuration};
-use ringwright_totem::{ConfigError, Engine, Event, Instant, NodeId, Rejected, RingId, Stable};
+use ringwright_totem::group::JoinError;
+use ringwright_totem::ring::{self, Cause, Configuration};
+use ringwright_totem::{
+    ConfigError, Engine, Event, Instant, NodeId, Rejected, RingId, Stable, Target, group,
+};
 
 use crate::config::{Config, NodeEntry};
+use crate::coordination::{self, Coordinator, RingRequest};
 use crate::io::{Input, Output};
 use crate::member::{Member, MemberState};
 use crate::resources::{ResourceManager, Resources};
@@ -26,6 +31,12 @@ pub struct Node {
     quorate: bool,
     /// The resource manager; `None` if the configuration has no settings for resources.
     resources: Option<Resources>,
+    /// Replicas, leaders and shards; `None` until the first input for them.
+    #[cfg_attr(
+        feature = "snapshot",
+        serde(default, skip_serializing_if = "Option::is_none")
+    )]
+    coordinator: Option<Box<Coordinator>>,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     outputs: VecDeque<Output>,
 }
@@ -54,6 +65,7 @@ impl Node {
             members: BTreeMap::new(),
             quorate,
             resources,
+            coordinator: None,
             outputs: VecDeque::new(),
         };
         node.take_outputs(now);
@@ -73,18 +85,77 @@ impl Node {
                 | Input::Resource(_)
                 | Input::Reserved(_)
                 | Input::Followed(_)
-                | Input::Quorate(_)
                 | Input::Leave => Ok(()),
                 _ => Err(Rejected::Leaving),
             };
         }
-        let result = self.feed(now, input);
+        let result = match self.coordinate(now, input) {
+            Continue(input) => self.feed(now, input),
+            Break(result) => result,
+        };
         if let Some(resources) = &mut self.resources {
             resources.after_input(now, &mut self.engine);
         }
         self.take_outputs(now);
         self.finish_leaving(now);
         result
+    }
+
+    /// Passes an input to the coordinator if it is meant for that, and otherwise returns it.
+    fn coordinate(
+        &mut self,
+        now: Instant,
+        input: Input,
+    ) -> ControlFlow<Result<(), Rejected>, Input> {
+        let now = now.since(Instant::ZERO);
+        match (input, &mut self.coordinator) {
+            (Input::Coordination(input), coordinator) => {
+                let me = self.config.me().0;
+                let coordinator = coordinator.get_or_insert_with(|| Box::new(Coordinator::new(me)));
+                let is_start = matches!(*input, coordination::Input::Start(_));
+                let result = coordinator.handle_input(now, *input);
+                if is_start {
+                    self.pass_least_lease();
+                }
+                Break(result)
+            }
+            (Input::Datagram(datagram), coordinator) if coordination::is_direct(&datagram) => {
+                if let Some(coordinator) = coordinator {
+                    coordinator.on_datagram(now, &datagram);
+                }
+                Break(Ok(()))
+            }
+            (Input::Timeout, Some(coordinator)) => {
+                coordinator.on_timeout(now);
+                Continue(Input::Timeout)
+            }
+            // The node stays in the ring until the others know that it owns nothing any more.
+            (Input::Leave, Some(coordinator)) if !coordinator.has_left() => {
+                coordinator.leave(now);
+                Break(Ok(()))
+            }
+            // No local process may act in the name of a replica.
+            (Input::JoinGroup { pid, group }, Some(it)) if it.is_process(pid, &group) => {
+                Break(Err(Rejected::Join(JoinError::AlreadyIn)))
+            }
+            (
+                Input::LeaveGroup { pid, group, .. } | Input::Multicast { pid, group, .. },
+                Some(it),
+            ) if it.is_process(pid, &group) => Break(Err(Rejected::NotInGroup)),
+            (input, _) => Continue(input),
+        }
+    }
+
+    /// Makes leases outlast the silence that a patient ring sits out.
+    fn pass_least_lease(&mut self) {
+        if let Some(coordinator) = &mut self.coordinator {
+            let timing = self.config.timing();
+            coordinator.set_least_lease(if self.engine.ring().conditions().is_patient {
+                timing.token() + timing.consensus()
+            } else {
+                Duration::ZERO
+            });
+        }
     }
 
     fn feed(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
@@ -124,10 +195,7 @@ impl Node {
                 payload,
             },
             Input::Quorum(call) => totem::Input::Quorum(call),
-            Input::Quorate(quorate) => {
-                self.on_told_quorum(quorate);
-                return Ok(());
-            }
+            Input::Coordination(_) => unreachable!("the coordinator takes this input"),
             Input::Reload => totem::Input::Reload,
             Input::MulticastPart { pid, group, part } => {
                 totem::Input::MulticastPart { pid, group, part }
@@ -159,6 +227,7 @@ impl Node {
         }
         let before = core::mem::replace(&mut self.config, config.with_resources(settings));
         self.pass_votes();
+        self.pass_least_lease();
         self.former.extend_from_slice(before.nodes());
         let listed = self.config.nodes();
         self.former
@@ -179,7 +248,9 @@ impl Node {
             return None;
         }
         let manager = self.resources.as_ref().and_then(Resources::poll_timeout);
-        [self.engine.poll_timeout(), manager]
+        let coordinator = self.coordinator.as_ref().and_then(|it| it.poll_timeout());
+        let coordinator = coordinator.map(|at| Instant::ZERO + at);
+        [self.engine.poll_timeout(), manager, coordinator]
             .into_iter()
             .flatten()
             .min()
@@ -211,6 +282,24 @@ impl Node {
         self.resources.as_ref().map(Resources::manager)
     }
 
+    /// The node's replicas, leaders and shards; `None` before the first input for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn coordinator(&self) -> Option<&Coordinator> {
+        self.coordinator.as_deref()
+    }
+
+    /// Checks the invariants of the ring, the replicas and the leases. This takes long, so it is meant for simulations.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
+    pub fn check(&self) {
+        self.engine.check();
+        if let Some(coordinator) = &self.coordinator {
+            coordinator.check();
+        }
+    }
+
     /// All current and former members.
     #[must_use]
     pub fn members(&self) -> &BTreeMap<NodeId, Member> {
@@ -235,8 +324,17 @@ impl Node {
         }
     }
 
-    /// Leaves the ring once the manager allows it.
+    /// Leaves the ring once the coordinator and the manager allow it.
     fn finish_leaving(&mut self, now: Instant) {
+        if self
+            .coordinator
+            .as_mut()
+            .is_some_and(|it| it.finish_leaving())
+        {
+            self.feed(now, Input::Leave)
+                .expect("a node may always leave");
+            self.take_outputs(now);
+        }
         if self
             .resources
             .as_mut()
@@ -248,12 +346,15 @@ impl Node {
         }
     }
 
-    /// Passes outputs between the protocol and the manager until neither has any left.
+    /// Passes outputs between the protocol, the coordinator and the manager until none has any left.
     fn take_outputs(&mut self, now: Instant) {
         loop {
             while let Some(output) = self.engine.poll_output() {
                 if let totem::Output::Event(event) = &output {
                     self.observe(event);
+                }
+                if self.coordinator.is_some() && self.notify_coordinator(now, &output) {
+                    continue;
                 }
                 let Some(resources) = &mut self.resources else {
                     self.outputs.push_back(output.into());
@@ -264,14 +365,88 @@ impl Node {
                     resources.take_outputs(&mut self.outputs);
                 }
             }
-            let Some(resources) = &mut self.resources else {
-                return;
-            };
-            resources.take_outputs(&mut self.outputs);
-            if !resources.feed_ring(now, &mut self.engine) {
+            let mut has_fed_ring = self.coordinator.is_some() && self.drain_coordinator(now);
+            if let Some(resources) = &mut self.resources {
+                resources.take_outputs(&mut self.outputs);
+                has_fed_ring |= resources.feed_ring(now, &mut self.engine);
+            }
+            if !has_fed_ring {
                 return;
             }
         }
+    }
+
+    /// Shows an output of the protocol to the coordinator. Returns true if it was meant for the coordinator alone.
+    fn notify_coordinator(&mut self, now: Instant, output: &totem::Output) -> bool {
+        let (Some(coordinator), now) = (&mut self.coordinator, now.since(Instant::ZERO)) else {
+            return false;
+        };
+        match output {
+            totem::Output::Event(Event::Transitional(_)) => coordinator.on_ring_break(now),
+            totem::Output::Event(Event::Synchronised(_)) => coordinator.on_ring(now),
+            totem::Output::Event(Event::Ring(ring::Event::Mode(..))) => self.pass_least_lease(),
+            totem::Output::Group(group::Event::Message {
+                group,
+                from,
+                payload,
+            }) => {
+                return coordinator.on_message(now, group, from.node.0, payload);
+            }
+            totem::Output::Group(group::Event::Membership { group, members, .. }) => {
+                let nodes = members.iter().map(|process| process.node.0);
+                return coordinator.on_members(now, group, nodes.collect());
+            }
+            _ => {}
+        }
+        false
+    }
+
+    /// Takes the coordinator's outputs, and passes its requests to the ring while that has room. Returns true if the ring took any.
+    fn drain_coordinator(&mut self, now: Instant) -> bool {
+        let time = now.since(Instant::ZERO);
+        while let Some(output) = self
+            .coordinator
+            .as_mut()
+            .and_then(|it| it.poll_output(time))
+        {
+            match output {
+                coordination::Output::Transmit { to, bytes } => {
+                    let to = Target::Node(NodeId(to));
+                    self.outputs.push_back(Output::Transmit { to, bytes });
+                }
+                coordination::Output::Quorum(quorate) => self.on_told_quorum(quorate),
+                output => self
+                    .outputs
+                    .push_back(Output::Coordination(Box::new(output))),
+            }
+        }
+        let Some(coordinator) = &mut self.coordinator else {
+            return false;
+        };
+        let (pid, mut has_fed_ring) = (coordination::PID, false);
+        while let Some(request) = coordinator.next_ring_request() {
+            let input = match request.clone() {
+                RingRequest::Join(group) => totem::Input::JoinGroup { pid, group },
+                RingRequest::Leave(group) => totem::Input::LeaveGroup {
+                    pid,
+                    group,
+                    died: false,
+                },
+                RingRequest::Multicast(group, payload) => totem::Input::Multicast {
+                    pid,
+                    group,
+                    payload,
+                },
+            };
+            match self.engine.handle_input(now, input) {
+                // There is room again after the next delivery.
+                Err(Rejected::QueueFull { .. }) => break,
+                // After another error the node is leaving, and the request is no longer needed.
+                Ok(()) | Err(_) => coordinator.ring_request_taken(),
+            }
+            has_fed_ring = true;
+        }
+        has_fed_ring
     }
 
     fn observe(&mut self, event: &Event) {

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 const FENCED: u8 = 2;
 
 /// The right to issue commands, such as a leader's. A command is refused once one with the same name and a higher token is committed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Fence {
     /// What the right is to. A replica remembers each name for good.
     pub name: Vec<u8>,
@@ -35,7 +36,7 @@ pub(crate) struct Command<'a> {
 }
 
 /// Consecutive commands of one process.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Batch {
     pub(crate) node: u32,
     pub(crate) incarnation: u64,

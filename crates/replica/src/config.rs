@@ -3,21 +3,43 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
+use crate::founding::{Consent, Creation};
+
 /// Settings of a replica.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Config {
+    /// This node's id.
     pub(crate) me: u32,
+    /// The voters at the first start.
     pub(crate) voters: BTreeSet<u32>,
+    /// The source of all random numbers.
     pub(crate) seed: u64,
+    /// See [`Config::with_log_bytes`].
     pub(crate) log_bytes: usize,
+    /// See [`Config::with_lease`].
     pub(crate) lease: Duration,
+    /// See [`Config::with_buffer_bytes`].
     pub(crate) buffer_bytes: usize,
+    /// See [`Config::with_part_bytes`].
     pub(crate) part_bytes: usize,
+    /// See [`Config::with_version`].
     pub(crate) version: u32,
+    /// See [`Config::with_volatile_log`].
     pub(crate) is_volatile: bool,
+    /// See [`Config::with_own_store`].
     pub(crate) has_own_store: bool,
+    /// See [`Config::with_direct`].
     pub(crate) is_direct: bool,
+    /// See [`Config::with_commands`].
     pub(crate) commands: u64,
+    /// See [`Config::with_consent`].
+    pub(crate) consent: Consent,
+    /// See [`Config::with_recorded_creation`].
+    pub(crate) needs_creation: bool,
+    /// The record of the creation, once the caller has one.
+    pub(crate) creation: Option<Creation>,
 }
 
 impl Config {
@@ -39,7 +61,27 @@ impl Config {
             has_own_store: false,
             is_direct: false,
             commands: 0,
+            consent: Consent::Given,
+            needs_creation: false,
+            creation: None,
         }
+    }
+
+    /// Sets whether this member takes part in a first start; [`Replica::set_consent`](crate::Replica::set_consent) changes that.
+    /// Default: [`Consent::Given`].
+    #[must_use]
+    pub fn with_consent(mut self, consent: Consent) -> Self {
+        self.consent = consent;
+        self
+    }
+
+    /// Declares that the caller keeps an agreed record of the replica's creation, so that a majority can create the replica. The caller
+    /// records [`Replica::proposed_creation`](crate::Replica::proposed_creation), and passes the record to
+    /// [`Replica::set_creation`](crate::Replica::set_creation) on all members. Default: no; the first start then needs all voters.
+    #[must_use]
+    pub fn with_recorded_creation(mut self, needs_creation: bool) -> Self {
+        self.needs_creation = needs_creation;
+        self
     }
 
     /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or a fifth of the last snapshot if

@@ -6,19 +6,31 @@ use core::fmt;
 
 use ringwright_map::VecMap;
 
+use crate::Config;
+use crate::founding::Consent;
 use crate::log::{History, Term, Trust};
 use crate::message::{Hello, Proposal};
+use crate::voter::{DiskId, Voters};
 
 /// Why no term can begin with the present members.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Obstacle {
-    /// Too few voters answer, or too few of those have a sound log.
+    /// Too few voters answer, or too few of them have the disks that their votes belong to.
     NoMajority,
     /// The first start needs all voters.
     FirstStart,
+    /// All voters are there with empty logs, but one of them waits for an operator to found the cluster.
+    NotFounded,
+    /// A majority is there with empty logs, but the cluster hasn't agreed to create the replica yet.
+    NotCreated,
+    /// The replica doesn't exist yet, and this node lacks the backup that it was told to restore.
+    NoBackup(u32),
     /// At the first start, this node is configured with other voters.
     Disagrees(u32),
+    /// Too few voters answer, and this node has a log of another first start.
+    Unrelated(u32),
     /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
     TooDamaged,
 }
@@ -28,25 +40,47 @@ impl fmt::Display for Obstacle {
         match self {
             Self::NoMajority => f.write_str("no majority of the voters answers with a sound log"),
             Self::FirstStart => f.write_str("the first start needs all voters"),
+            Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
+            Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
+            Self::NoBackup(node) => write!(f, "node {node} can't find the backup that it was told to restore"),
             Self::Disagrees(node) => write!(f, "node {node} was started with other voters"),
+            Self::Unrelated(node) => write!(f, "node {node} and this node have logs of different installations"),
             Self::TooDamaged => f.write_str("too many logs may have lost commands: bring their disks back, or force the replica to go on"),
         }
     }
 }
 
 /// Returns true if a term may begin with these numbers of voters and of witnesses among them: each majority has one of the witnesses.
-fn is_quorum(all: &BTreeSet<u32>, voters: usize, witnesses: usize) -> bool {
+fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
     voters > all.len() / 2 && witnesses >= all.len().div_ceil(2)
+}
+
+/// The grounds on which a term may begin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) enum Mandate {
+    /// A majority of the voters' disks promises to follow it.
+    Majority,
+    /// All voters promise, with the disks that they have now. Nothing that was committed is missing from these disks.
+    All,
+    /// The same, but committed entries may be missing. So the term supersedes all logs that don't have it.
+    Forced,
 }
 
 /// The hellos of one history's members, and of those with empty logs.
 pub(crate) struct Election<'a> {
+    /// The hellos, without those of retired disks.
     hellos: VecMap<u32, &'a Hello>,
     /// The member with the most complete log.
     pub(crate) proposer: u32,
+    /// That member's hello.
     best: &'a Hello,
+    /// A member of another history.
+    unrelated: Option<u32>,
     /// The voters that an operator has chosen.
     forced: Option<&'a BTreeSet<u32>>,
+    /// This member's settings.
+    config: &'a Config,
 }
 
 impl<'a> Election<'a> {
@@ -55,106 +89,187 @@ impl<'a> Election<'a> {
         all: &'a VecMap<u32, Hello>,
         id: Option<u64>,
         forced: Option<&'a BTreeSet<u32>>,
+        config: &'a Config,
     ) -> Option<Self> {
         let ids = all.values().filter_map(Hello::id);
         let id = id.or_else(|| ids.max_by_key(|id| (members_of(all, *id), *id)));
         let related = all
             .iter()
             .filter(|(_, it)| it.id().is_none() || it.id() == id);
-        let hellos: VecMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
+        let mut hellos: VecMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
+        let unrelated = all.keys().copied().find(|it| !hellos.contains_key(it));
         let (&proposer, &best) = hellos.iter().max_by_key(|(node, hello)| {
             let forced = hello.id().map(|_| hello.history.forced);
             (forced, hello.last, hello.commands, Reverse(**node))
         })?;
+        hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
         Some(Self {
             hellos,
             proposer,
             best,
+            unrelated,
             forced,
+            config,
         })
     }
 
-    pub(crate) fn voters(&self) -> &BTreeSet<u32> {
-        self.forced.unwrap_or(&self.best.voters)
+    /// Returns the voters by the most complete log, or by the record of the replica's creation.
+    fn voters(&self) -> &Voters {
+        let creation = self.config.creation.as_ref().filter(|_| self.founds());
+        creation.map_or(&self.best.voters, |it| &it.voters)
+    }
+
+    /// Returns the ids of the next term's voters.
+    pub(crate) fn nodes(&self) -> BTreeSet<u32> {
+        self.forced
+            .map_or_else(|| self.voters().nodes(), BTreeSet::clone)
     }
 
     pub(crate) fn founds(&self) -> bool {
         self.best.id().is_none()
     }
 
-    fn present(&self) -> impl Iterator<Item = &Hello> {
-        let voters = self.voters().iter();
-        voters.filter_map(|node| self.hellos.get(node).copied())
+    /// Returns the hellos of the nodes among these that are present, whichever disks they have.
+    fn present(&self, nodes: &BTreeSet<u32>) -> impl Iterator<Item = (u32, &Hello)> + Clone {
+        let nodes = nodes.iter();
+        nodes.filter_map(|node| Some((*node, *self.hellos.get(node)?)))
     }
 
-    fn is_witness(&self, hello: &Hello) -> bool {
-        hello.trust == Trust::Sound && hello.history == self.best.history
+    fn hello_of(&self, node: u32, disk: DiskId) -> Option<&Hello> {
+        self.hellos.get(&node).copied().filter(|it| it.disk == disk)
+    }
+
+    /// Returns true if this disk is present, and has all that it has ever acknowledged.
+    fn is_witness(&self, node: u32, disk: DiskId) -> bool {
+        self.hello_of(node, disk)
+            .is_some_and(|it| it.trust != Trust::Damaged)
     }
 
     /// Returns the voters that are absent; if there are none, those that are no witnesses.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
-        let is_complete = self.present().count() == self.voters().len();
-        let is_awaited = |node: &&u32| match self.hellos.get(node) {
-            Some(hello) => is_complete && !self.is_witness(hello),
-            None => true,
-        };
-        self.voters().iter().filter(is_awaited).copied().collect()
+        let mut nodes = self.nodes();
+        let is_complete = self.present(&nodes).count() == nodes.len();
+        nodes.retain(|node| {
+            let disk = self.voters().get(*node).and_then(|it| it.disk);
+            let has_lost_log = disk.is_some_and(|disk| !self.is_witness(*node, disk));
+            !self.hellos.contains_key(node) || is_complete && has_lost_log
+        });
+        nodes
     }
 
-    /// Returns whether a term needs the promises of all voters, or why none can begin.
-    pub(crate) fn needs_all(&self, is_volatile: bool) -> Result<bool, Obstacle> {
-        let (voters, present) = (self.voters(), self.present().count());
-        let is_complete = present == voters.len();
+    /// Returns on which grounds a term may begin, or why none can.
+    pub(crate) fn mandate(&self) -> Result<Mandate, Obstacle> {
+        let (voters, nodes) = (self.voters(), self.nodes());
+        let is_complete = self.present(&nodes).count() == nodes.len();
         if self.forced.is_some() {
-            return is_complete.then_some(true).ok_or(Obstacle::NoMajority);
+            return is_complete
+                .then_some(Mandate::Forced)
+                .ok_or(Obstacle::NoMajority);
         }
+        let holders = voters.count(|node, disk| self.hello_of(node, disk).is_some());
+        let witnesses = voters.count(|node, disk| self.is_witness(node, disk));
+        let has_quorum = is_quorum(voters, holders, witnesses);
         if self.founds() {
-            let mut all = self.hellos.iter();
-            if let Some((node, _)) =
-                all.find(|(node, it)| voters.contains(node) && it.voters != *voters)
-            {
-                return Err(Obstacle::Disagrees(*node));
-            }
-            if !is_complete {
-                return Err(Obstacle::FirstStart);
-            }
-            let is_new = self.present().all(|hello| hello.trust != Trust::Damaged);
-            return is_new.then_some(true).ok_or(Obstacle::TooDamaged);
+            return self.first_mandate(has_quorum);
         }
-        let witnesses = self.present().filter(|it| self.is_witness(it)).count();
-        if is_quorum(voters, present, witnesses) {
-            return Ok(false);
+        if has_quorum {
+            return Ok(Mandate::Majority);
         }
         if !is_complete {
-            return Err(Obstacle::NoMajority);
+            return Err(self
+                .unrelated
+                .map_or(Obstacle::NoMajority, Obstacle::Unrelated));
+        }
+        // Each of two voters has everything that was committed, provided that the change to these two voters was committed itself.
+        if nodes.len() == 2 && witnesses > 0 && self.best.are_nodes_committed {
+            return Ok(Mandate::All);
         }
         // Whoever replaces all disks by copies and empty ones moves or restores the whole cluster on purpose.
-        let is_moved = self.present().all(|hello| {
+        let is_moved = self.present(&nodes).all(|(_, hello)| {
             hello.trust == Trust::Copied || hello.trust == Trust::Blank && hello.id().is_none()
         });
-        (is_moved || is_volatile)
-            .then_some(true)
+        (is_moved || self.config.is_volatile)
+            .then_some(Mandate::Forced)
             .ok_or(Obstacle::TooDamaged)
     }
 
+    /// Like [`Election::mandate`], while all logs are empty.
+    fn first_mandate(&self, has_quorum: bool) -> Result<Mandate, Obstacle> {
+        if self.config.creation.is_some() && has_quorum {
+            return self.check_consent().map(|()| Mandate::Majority);
+        }
+        self.founders()?;
+        if self.config.needs_creation {
+            return Err(Obstacle::NotCreated);
+        }
+        Ok(Mandate::All)
+    }
+
+    /// Returns the first voters, with the disks of those that are present, if these may begin a new history.
+    pub(crate) fn founders(&self) -> Result<Voters, Obstacle> {
+        let nodes = self.best.voters.nodes();
+        let present = || self.present(&nodes);
+        if let Some((node, _)) = present().find(|(_, it)| it.voters.nodes() != nodes) {
+            return Err(Obstacle::Disagrees(node));
+        }
+        // Without a record, an absent voter may have a log. With a record whose disks are missing, it certainly may.
+        let is_majority_enough = self.config.needs_creation && self.config.creation.is_none();
+        let count = present().count();
+        if count < nodes.len() && !(is_majority_enough && count > nodes.len() / 2) {
+            return Err(if self.config.needs_creation {
+                Obstacle::NoMajority
+            } else {
+                Obstacle::FirstStart
+            });
+        }
+        if present().any(|(_, it)| it.trust == Trust::Damaged) {
+            return Err(Obstacle::TooDamaged);
+        }
+        self.check_consent()?;
+        let disk = |node: &u32| (*node, self.hellos.get(node).map(|it| it.disk));
+        Ok(Voters::first(nodes.iter().map(disk)))
+    }
+
+    /// Fails unless the present voters take part in a first start.
+    fn check_consent(&self) -> Result<(), Obstacle> {
+        let nodes = self.best.voters.nodes();
+        let mut present = self.present(&nodes);
+        let is_requested = present
+            .clone()
+            .any(|(_, it)| it.consent == Consent::Requested);
+        present.try_for_each(|(node, hello)| match hello.consent {
+            Consent::Listening => Err(Obstacle::FirstStart),
+            Consent::NoBackup => Err(Obstacle::NoBackup(node)),
+            Consent::OnRequest if !is_requested => Err(Obstacle::NotFounded),
+            Consent::OnRequest | Consent::Given | Consent::Requested => Ok(()),
+        })
+    }
+
     /// Returns a proposal of the most complete log, for a term after `promised` and all that the members have promised.
-    pub(crate) fn proposal(&self, needs_all: bool, promised: Term, nonce: u64) -> Proposal {
+    pub(crate) fn proposal(&self, mandate: Mandate, promised: Term, nonce: u64) -> Proposal {
         let others = self.hellos.values().map(|hello| hello.promised);
         let number = others.fold(promised, Term::max).number + 1;
         let term = Term { number, nonce };
-        let history = match (self.best.id(), self.forced) {
-            (None, _) => History {
-                id: nonce,
+        let history = match self.best.id() {
+            None => History {
+                id: self.config.creation.as_ref().map_or(nonce, |it| it.history),
                 forced: Term::default(),
             },
-            (Some(id), Some(_)) => History { id, forced: term },
-            (Some(_), None) => self.best.history,
+            Some(id) if mandate == Mandate::Forced => History { id, forced: term },
+            Some(_) => self.best.history,
         };
+        let (mut voters, needs_all) = (self.voters().clone(), mandate != Mandate::Majority);
+        if needs_all {
+            let nodes = self.nodes();
+            let disks = self.present(&nodes).map(|(node, it)| (node, it.disk));
+            voters = voters.with_disks(disks, history.generation_after(self.best.last.index));
+            assert_eq!(voters.len(), nodes.len(), "all voters are present");
+        }
         Proposal {
             history,
             term,
             last: self.best.last,
-            voters: self.voters().clone(),
+            voters,
             needs_all,
         }
     }
@@ -167,7 +282,8 @@ pub(crate) fn members_of(hellos: &VecMap<u32, Hello>, id: u64) -> usize {
 
 /// The vote on a proposed term. No member appends an entry before a majority has promised to follow no earlier term: otherwise the most
 /// complete log might not be the one with the latest term.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Ballot {
     pub(crate) proposer: u32,
     pub(crate) proposal: Proposal,
@@ -188,9 +304,9 @@ impl Ballot {
     }
 
     /// Records a member's promise. Returns true if the term may begin.
-    pub(crate) fn on_promised(&mut self, from: u32, is_witness: bool) -> bool {
+    pub(crate) fn on_promised(&mut self, from: u32, disk: DiskId, is_witness: bool) -> bool {
         let voters = &self.proposal.voters;
-        if voters.contains(&from) {
+        if voters.has_vote(from, disk) {
             self.promises.insert(from, is_witness);
         }
         if self.proposal.needs_all {
@@ -201,11 +317,9 @@ impl Ballot {
     }
 
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
-        let voters = self.proposal.voters.iter();
-        voters
-            .filter(|node| !self.promises.contains_key(node))
-            .copied()
-            .collect()
+        let mut nodes = self.proposal.voters.nodes();
+        nodes.retain(|node| !self.promises.contains_key(node));
+        nodes
     }
 }
 
@@ -217,21 +331,22 @@ mod tests {
     fn a_term_needs_a_majority_and_a_witness_of_each_other_majority() {
         let ballot = |count, needs_all| {
             let proposal = Proposal {
-                voters: (1..=count).collect(),
+                voters: Voters::first((1..=count).map(|node| (node, Some(node.into())))),
                 needs_all,
                 ..Proposal::default()
             };
             Ballot::new(1, proposal)
         };
         let mut three = ballot(3, false);
-        assert!(!three.on_promised(1, true) && !three.on_promised(2, false));
-        assert!(!three.on_promised(4, true), "it isn't a voter");
-        assert!(three.on_promised(3, true));
+        assert!(!three.on_promised(1, 1, true) && !three.on_promised(2, 2, false));
+        assert!(!three.on_promised(4, 4, true), "it isn't a voter");
+        assert!(!three.on_promised(3, 9, true), "another disk has the vote");
+        assert!(three.on_promised(3, 3, true));
         // Each of two voters has everything that was committed.
         let mut two = ballot(2, false);
-        assert!(!two.on_promised(1, true) && two.on_promised(2, false));
+        assert!(!two.on_promised(1, 1, true) && two.on_promised(2, 2, false));
         let mut all = ballot(3, true);
-        assert!(!all.on_promised(1, true) && !all.on_promised(2, true));
-        assert!(all.on_promised(3, false));
+        assert!(!all.on_promised(1, 1, true) && !all.on_promised(2, 2, true));
+        assert!(all.on_promised(3, 3, false));
     }
 }

@@ -7,9 +7,11 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::log::{Entry, Position, Term};
+use crate::voter::{DiskId, Voters};
 
 /// A term that this member follows.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Following {
     pub(crate) term: Term,
     pub(crate) proposer: u32,
@@ -18,6 +20,10 @@ pub(crate) struct Following {
     pub(crate) voters_index: u64,
     /// True once this member's log is known to be a beginning of the term's log.
     pub(crate) is_matched: bool,
+    /// False while this member waits for its node's vote. Its commands would end the session of the machine that still has the vote.
+    pub(crate) sends_commands: bool,
+    /// The disk of each member that has sent something in this term.
+    disks: VecMap<u32, DiskId>,
     /// Index up to which each member has stored the log.
     stored: VecMap<u32, u64>,
     /// Index up to which a majority has: of the voters at that time, which may have changed since.
@@ -46,7 +52,8 @@ pub(crate) struct Following {
 }
 
 /// A question to all members, whose answers confirm the term before reads are answered.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ReadBarrier {
     pub(crate) number: u64,
     pub(crate) sent: Duration,
@@ -77,6 +84,30 @@ impl Following {
         self.stored.get(&node).copied().unwrap_or(0)
     }
 
+    /// Returns the disk with which a member follows the term, once the member has sent something.
+    pub(crate) fn disk_of(&self, node: u32) -> Option<DiskId> {
+        self.disks.get(&node).copied()
+    }
+
+    /// Records the disk of a message's sender. Returns false if that node follows the term with another disk.
+    pub(crate) fn note_disk(&mut self, node: u32, disk: DiskId) -> bool {
+        *self.disks.entry(node).or_insert(disk) == disk
+    }
+
+    /// Returns up to which index this disk has stored the log. Another disk of the same node doesn't count.
+    pub(crate) fn stored_on(&self, node: u32, disk: DiskId) -> u64 {
+        if self.disk_of(node) == Some(disk) {
+            self.stored_by(node)
+        } else {
+            0
+        }
+    }
+
+    /// Returns true if the members for which `agrees` holds have the disks of a majority.
+    pub(crate) fn is_majority(&self, voters: &Voters, agrees: impl Fn(u32) -> bool) -> bool {
+        voters.is_majority(|node, disk| self.disk_of(node) == Some(disk) && agrees(node))
+    }
+
     /// Records up to which index a member has stored the log.
     pub(crate) fn note_stored(&mut self, from: u32, index: u64) {
         let stored = self.stored.entry(from).or_default();
@@ -84,19 +115,22 @@ impl Following {
     }
 
     /// Finds up to which index a majority has stored the log. These are the `voters` at the entry `end`; later ones aren't known here.
-    pub(crate) fn count(&mut self, voters: &BTreeSet<u32>, end: u64) {
+    pub(crate) fn count(&mut self, voters: &Voters, end: u64) {
         if self.majority >= end {
             return;
         }
-        let indices = || voters.iter().map(|node| self.stored_by(*node).min(end));
-        let has_majority =
-            |index: &u64| indices().filter(|it| it >= index).count() > voters.len() / 2;
-        self.majority = indices().filter(has_majority).fold(self.majority, u64::max);
+        let indices = self.stored.values().map(|index| end.min(*index));
+        let has_majority = |index: &u64| {
+            *index > self.majority
+                && voters.is_majority(|node, disk| self.stored_on(node, disk) >= *index)
+        };
+        self.majority = indices.filter(has_majority).fold(self.majority, u64::max);
     }
 }
 
 /// The latest entries of the term, until the log takes them: at once, unless it lacks earlier ones or its disk is too far behind.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Tail {
     /// The position before the first of them.
     before: Position,
@@ -147,13 +181,16 @@ mod tests {
     #[test]
     fn the_majority_index_follows_the_voters_up_to_the_last_known_entry() {
         let mut following = Following::new(Term::default(), 5, 1);
-        let mut on_stored = |from, index| {
+        let voters = Voters::first((1..=4).map(|node| (node, Some(node.into()))));
+        let mut on_stored = |(from, disk, index)| {
+            following.note_disk(from, disk);
             following.note_stored(from, index);
-            following.count(&[1, 2, 3].into(), 8);
+            following.count(&voters, 8);
             following.majority
         };
-        let known =
-            [(1, 7), (4, 7), (2, 6), (3, 9), (2, 9)].map(|(from, index)| on_stored(from, index));
-        assert_eq!(known, [0, 0, 6, 7, 8]);
+        // Node 4 has another disk than the one with its vote, and node 5 is no voter.
+        let reports = [(1, 1, 7), (4, 9, 7), (5, 5, 7), (2, 2, 6), (3, 3, 9)];
+        assert_eq!(reports.map(&mut on_stored), [0, 0, 0, 0, 6]);
+        assert_eq!([(2, 2, 9), (1, 1, 9)].map(on_stored), [7, 8]);
     }
 }

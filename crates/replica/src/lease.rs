@@ -9,28 +9,35 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use crate::voter::DiskId;
+
 /// The leases that a member has granted, and its own.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Leases {
     length: Duration,
-    /// When each granted lease expires.
-    granted: VecMap<u32, Duration>,
+    /// When each granted lease expires, by node and disk: a machine that has taken over a node's id can't give up that node's lease.
+    granted: VecMap<(u32, DiskId), Duration>,
     /// When this member's lease expires.
     own: Duration,
 }
 
 impl Leases {
     /// A restarted member has lost its record of granted leases, so every other member may hold one.
-    pub(crate) fn new(length: Duration, now: Duration, others: impl Iterator<Item = u32>) -> Self {
+    pub(crate) fn new(
+        length: Duration,
+        now: Duration,
+        others: impl Iterator<Item = (u32, DiskId)>,
+    ) -> Self {
         Self {
             length,
-            granted: others.map(|node| (node, now + length)).collect(),
+            granted: others.map(|holder| (holder, now + length)).collect(),
             own: Duration::ZERO,
         }
     }
 
-    pub(crate) fn grant(&mut self, now: Duration, node: u32) {
-        self.granted.insert(node, now + self.length);
+    pub(crate) fn grant(&mut self, now: Duration, node: u32, disk: DiskId) {
+        self.granted.insert((node, disk), now + self.length);
     }
 
     /// A majority has granted the lease requested at that time. Clock rates may differ by a tenth.
@@ -52,14 +59,14 @@ impl Leases {
     }
 
     /// Returns the other nodes that hold a lease.
-    pub(crate) fn holders(&mut self, now: Duration) -> impl Iterator<Item = u32> {
+    pub(crate) fn holders(&mut self, now: Duration) -> impl Iterator<Item = (u32, DiskId)> {
         self.granted.retain(|_, end| *end > now);
         self.granted.keys().copied()
     }
 
     /// A node has ended its lease.
-    pub(crate) fn revoke(&mut self, node: u32) {
-        self.granted.remove(&node);
+    pub(crate) fn revoke(&mut self, node: u32, disk: DiskId) {
+        self.granted.remove(&(node, disk));
     }
 
     /// Returns when the next lease expires.

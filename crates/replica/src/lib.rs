@@ -14,7 +14,11 @@
 //! what they have stored. A member whose log is behind fetches the rest meanwhile. These are the terms of Raft (Ongaro and Ousterhout,
 //! "In Search of an Understandable Consensus Algorithm", 2014), with the ring in the leader's place.
 //!
-//! A log that may have lost something is no witness until it is repaired: see [`Trust`].
+//! A vote belongs to a disk: see [`Voters`]. A log that is new, a copy or damaged has a new identity, and votes only after an agreed change
+//! has retired the disk before it.
+//!
+//! The replica never calls the program. It returns committed commands as [`Output::Apply`], which any thread may carry out, and goes on
+//! storing and acknowledging entries meanwhile.
 #![no_std]
 #![cfg_attr(doctest, doc = include_str!("../README.md"))]
 
@@ -22,25 +26,32 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod apply;
 mod batch;
 mod config;
 mod election;
 mod following;
+mod founding;
 mod lease;
 mod log;
 mod message;
 mod output;
 mod replica;
 mod sessions;
+mod voter;
 
 use alloc::vec::Vec;
 
+pub use apply::{Applied, Apply};
 pub use batch::Fence;
 pub use config::Config;
 pub use election::Obstacle;
+pub use founding::{Consent, Creation};
 pub use log::{File, Log, Record, Trust};
-pub use output::{Culprit, Output, Part, Stranger};
+pub use output::{Culprit, Output, Part, Stop};
 pub use replica::{Compaction, Replica, Status};
+pub use sessions::Answer;
+pub use voter::{DiskId, Generation, Identity, Voter, Voters};
 
 /// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
 pub trait State {
@@ -55,7 +66,8 @@ pub trait State {
 }
 
 /// Why a command wasn't applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Failure {
     /// The program has a bug, which may have left the state half changed. If that happens on a majority of the voters, all replicas
     /// skip the command. Otherwise this one waits in front of it.

@@ -6,11 +6,14 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::batch::Batch;
+use crate::batch::{Batch, Command};
 use crate::sessions::Sessions;
+use crate::voter::{DiskId, Generation, Identity, Voters};
 
 /// The time between two changes of membership. Later terms are greater, and no two are equal.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub(crate) struct Term {
     pub(crate) number: u64,
     /// A random number, in case two members begin a term with the same number.
@@ -18,15 +21,24 @@ pub(crate) struct Term {
 }
 
 /// The identity of all logs that go back to one first start.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct History {
     pub(crate) id: u64,
     /// The last term that an operator has forced. It supersedes all logs with an earlier one.
     pub(crate) forced: Term,
 }
 
+impl History {
+    /// Returns the generation of a change of the voters that follows the entry with this index.
+    pub(crate) fn generation_after(self, index: u64) -> Generation {
+        Generation::from(self.forced.number) << 64 | Generation::from(index + 1)
+    }
+}
+
 /// The position of an entry. A log whose last entry has a greater position is more complete. The default precedes the first entry.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub(crate) struct Position {
     pub(crate) term: Term,
     pub(crate) index: u64,
@@ -34,9 +46,14 @@ pub(crate) struct Position {
 
 /// Whether a log still has everything that its replica has acknowledged.
 ///
-/// Only a sound log is a witness of what was committed. Any other becomes sound once it has stored the beginning of a term that sound
-/// logs have agreed on. Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// A log that is found in any other condition than sound gets a new identity, and so loses its vote. A log that is damaged while its
+/// replica runs keeps its vote, but is no witness of what was committed. Each log becomes sound once it has stored the beginning of a term
+/// that witnesses have agreed on.
+///
+/// Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 pub enum Trust {
     /// A part of it is lost.
     Damaged,
@@ -49,7 +66,7 @@ pub enum Trust {
     Sound,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Entry {
     pub(crate) term: Term,
     pub(crate) kind: EntryKind,
@@ -65,7 +82,16 @@ impl Entry {
         128 + payload
     }
 
-    fn voters(&self) -> Option<&BTreeSet<u32>> {
+    /// Returns the commands in the entry.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = Command<'_>> {
+        let batch = match &self.kind {
+            EntryKind::Commands(batch) => Some(batch),
+            EntryKind::Voters(_) | EntryKind::Skip(_) => None,
+        };
+        batch.into_iter().flat_map(Batch::commands)
+    }
+
+    fn voters(&self) -> Option<&Voters> {
         match &self.kind {
             EntryKind::Voters(voters) => Some(voters),
             EntryKind::Commands(_) | EntryKind::Skip(_) => None,
@@ -73,17 +99,17 @@ impl Entry {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum EntryKind {
     Commands(Batch),
     /// These are the voters from this entry on. Each term begins with one.
-    Voters(BTreeSet<u32>),
+    Voters(Voters),
     /// The command with this index, in an earlier entry, isn't applied.
     Skip(u64),
 }
 
 /// The bytes of a snapshot, which the caller keeps.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct File {
     /// Their number.
     pub len: u64,
@@ -94,18 +120,22 @@ pub struct File {
 }
 
 /// The state after an entry, which replaces all entries up to there.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Snapshot {
     pub(crate) last: Position,
-    pub(crate) voters: BTreeSet<u32>,
+    pub(crate) voters: Voters,
     pub(crate) sessions: Sessions,
     /// `None` if the state's own store has it.
     pub(crate) file: Option<File>,
 }
 
 /// The stored part of a replica, from which it resumes after a restart.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Log {
+    /// Its identity; `None` until a replica has drawn one.
+    pub(crate) disk: Option<DiskId>,
+    /// When this disk last got a vote, by any entry that the log has ever had.
+    pub(crate) generation: Option<Generation>,
     pub(crate) history: History,
     /// This replica follows no earlier term.
     pub(crate) promised: Term,
@@ -120,11 +150,13 @@ pub struct Log {
 }
 
 /// A change of a [`Log`]. Storing all records in order stores the log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Record(pub(crate) Change);
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) enum Change {
+    /// The log has this identity.
+    Disk(DiskId),
     /// Follow no earlier term than this one.
     Promise(Term),
     Trust(History, Trust),
@@ -148,6 +180,7 @@ impl Log {
     /// Applies a stored record.
     pub fn replay(&mut self, record: Record) {
         match record.0 {
+            Change::Disk(disk) => self.disk = Some(disk),
             Change::Promise(term) => self.promised = term,
             Change::Trust(history, trust) => (self.history, self.trust) = (history, trust),
             Change::Truncate(index) => {
@@ -159,6 +192,7 @@ impl Log {
                     .sum::<usize>();
             }
             Change::Append(entry) => {
+                self.note_vote(entry.voters());
                 self.bytes += entry.size();
                 self.entries.push_back(entry);
             }
@@ -167,9 +201,31 @@ impl Log {
         }
     }
 
-    /// Lowers the trust in this log. Store [`Log::to_record`] before any other record.
+    /// Remembers that this disk has a vote, if it is among these voters.
+    fn note_vote(&mut self, voters: Option<&Voters>) {
+        let generation = voters.and_then(|voters| voters.generation_of(self.disk?));
+        self.generation = self.generation.max(generation);
+    }
+
+    /// Says in which condition the log was found. Unless that is [`Trust::Sound`], the log loses its identity, because it may have lost
+    /// something, and a copy's original may still be running. Store [`Log::to_record`] before any other record.
     pub fn doubt(&mut self, trust: Trust) {
         self.trust = self.trust.min(trust);
+        if trust != Trust::Sound {
+            (self.disk, self.generation) = (None, None);
+        }
+    }
+
+    /// Returns what the log is.
+    #[must_use]
+    pub fn identity(&self) -> Identity {
+        let committed = self.voters_at(self.committed.max(self.covered()));
+        Identity {
+            history: (!self.is_empty()).then_some(self.history.id),
+            disk: self.disk,
+            generation: self.generation,
+            voters: committed.cloned().unwrap_or_default(),
+        }
     }
 
     /// Drops the snapshot and the entries, because the state is lost. Store [`Log::to_record`] before any other record.
@@ -264,22 +320,25 @@ impl Log {
     }
 
     /// Returns the latest voters; `None` before the first term.
-    pub(crate) fn voters(&self) -> Option<&BTreeSet<u32>> {
+    pub(crate) fn voters(&self) -> Option<&Voters> {
         self.voters_at(self.last().index)
             .filter(|_| !self.is_empty())
     }
 
-    pub(crate) fn voters_at(&self, index: u64) -> Option<&BTreeSet<u32>> {
+    pub(crate) fn voters_at(&self, index: u64) -> Option<&Voters> {
         let before = self.entries.iter().take(length(index - self.covered()));
         let base = self.base.as_ref().map(|base| &base.voters);
         before.rev().find_map(Entry::voters).or(base)
     }
 
-    /// Returns all nodes that were voters since the snapshot.
-    pub(crate) fn past_voters(&self) -> BTreeSet<u32> {
+    /// Returns all disks that had a vote since the snapshot, with their nodes.
+    pub(crate) fn past_voters(&self) -> BTreeSet<(u32, DiskId)> {
         let changes = self.entries.iter().filter_map(Entry::voters);
         let all = changes.chain(self.base.iter().map(|base| &base.voters));
-        all.flatten().copied().collect()
+        let voters = all.flat_map(Voters::iter);
+        voters
+            .filter_map(|(node, it)| Some((node, it.disk?)))
+            .collect()
     }
 
     /// Returns an entry that the snapshot doesn't cover.
@@ -307,8 +366,28 @@ impl Log {
             .drain(..dropped)
             .map(|it| it.size())
             .sum::<usize>();
+        // The first state is made before any entry has confirmed its voters.
+        let confirmed = base.as_ref().filter(|base| base.last.index > 0);
+        self.note_vote(confirmed.map(|base| &base.voters));
         self.base = base;
         self.committed = self.committed.min(self.last().index);
+    }
+
+    /// Panics if the log contradicts itself.
+    pub(crate) fn check(&self) {
+        assert!(
+            self.base.is_some() || self.entries.is_empty(),
+            "entries have no state to follow"
+        );
+        assert!(
+            self.committed <= self.last().index,
+            "a committed entry is gone"
+        );
+        let terms = self.entries.iter().map(|it| it.term);
+        let first = self.base.iter().map(|base| base.last.term);
+        assert!(first.chain(terms).is_sorted(), "terms go back in the log");
+        let bytes: usize = self.entries.iter().map(Entry::size).sum();
+        assert_eq!(bytes, self.bytes, "the log's size is miscounted");
     }
 }
 

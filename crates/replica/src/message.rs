@@ -8,23 +8,30 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::Batch;
+use crate::founding::Consent;
 use crate::log::{Entry, File, History, Position, Snapshot, Term, Trust};
+use crate::voter::{DiskId, Generation, Voters};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
-    Hello(Hello),
+    Hello(Box<Hello>),
     Proposal(Proposal),
     /// The sender follows no earlier term than this one.
     Promised {
         term: Term,
+        /// The sender's disk, which has stored the promise.
+        disk: DiskId,
+        /// False if the sender's log has lost something that it had acknowledged.
         is_witness: bool,
     },
+    /// A committed change of the voters has retired this disk.
+    Retired(DiskId),
     /// The sender wants the members of its history, if it has one, to begin again with hellos.
     Restart(Option<u64>, Reason),
     /// Commands for the history with this id.
     Commands(u64, Batch),
-    /// Only for those that follow this term.
-    During(Term, TermMessage),
+    /// From the member with this disk, for the members that follow this term.
+    During(Term, DiskId, TermMessage),
     /// A part of a snapshot for a member that has asked for it. The first one says what the snapshot is.
     Part {
         to: u32,
@@ -53,7 +60,7 @@ pub(crate) enum TermMessage {
     /// The sender proposes to replace the voters of entry `after` by these.
     Voters {
         after: u64,
-        voters: BTreeSet<u32>,
+        voters: Voters,
     },
     /// The command with this index has panicked at the sender.
     Panicked(u64),
@@ -82,14 +89,22 @@ pub(crate) enum Reason {
 }
 
 /// A member introduces itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Hello {
     pub(crate) history: History,
     pub(crate) promised: Term,
     pub(crate) last: Position,
     pub(crate) trust: Trust,
-    /// The latest voters known to the member. Before the first term, all members must name the same.
-    pub(crate) voters: BTreeSet<u32>,
+    /// The identity of its log.
+    pub(crate) disk: DiskId,
+    /// When that disk last got a vote; `None` if it has never had one.
+    pub(crate) generation: Option<Generation>,
+    /// The latest voters known to the member. Before the first term, all members must name the same nodes.
+    pub(crate) voters: Voters,
+    /// True if the member knows that a change to the nodes in `voters` is committed.
+    pub(crate) are_nodes_committed: bool,
+    /// Whether it takes part in a first start.
+    pub(crate) consent: Consent,
     /// The version of its state, and the number of commands in its initial one.
     pub(crate) version: u32,
     pub(crate) commands: u64,
@@ -103,13 +118,13 @@ impl Hello {
 }
 
 /// Proposes a term.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) history: History,
     pub(crate) term: Term,
     /// The sender's last entry, which the term's entries follow. If it has none, the term founds a history.
     pub(crate) last: Position,
-    pub(crate) voters: BTreeSet<u32>,
+    pub(crate) voters: Voters,
     /// True if too few voters are witnesses, so that all must promise.
     pub(crate) needs_all: bool,
 }

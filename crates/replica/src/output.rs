@@ -1,19 +1,19 @@
 //! What a replica asks of its caller, and tells it.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::fmt;
 
 use bytes::Bytes;
 
-use crate::log::{File, Record, Snapshot};
-use crate::{Compaction, Failure};
 #[cfg(doc)]
-use crate::{Replica, State};
+use crate::Replica;
+use crate::log::{File, Record, Snapshot};
+use crate::{Answer, Apply, Compaction, Failure, Voters};
 
 /// Something that the caller must do, in order. It keeps the bytes of each [`File`] as long as [`Replica::files`] names it.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
     /// Send this message to the group, including this member.
     Send(Vec<u8>),
@@ -27,6 +27,10 @@ pub enum Output {
         /// The record.
         record: Record,
     },
+    /// [Run](Apply::run) these commands on the state, then call [`Replica::on_applied`]. The next ones come after that call.
+    ///
+    /// This output, [`Output::Compact`], [`Output::Load`] and [`Output::Read`] must reach the state in their order.
+    Apply(Box<Apply>),
     /// Make a snapshot, then call [`Replica::on_compacted`]. Commands go on meanwhile.
     Compact(Box<Compaction>),
     /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is applied meanwhile.
@@ -48,19 +52,17 @@ pub enum Output {
         /// The part.
         bytes: Bytes,
     },
-    /// A command of this process was committed.
+    /// A command of this process has ended.
     Answer {
         /// Number of the command: see [`Replica::command`].
         number: u64,
-        /// The result of [`State::apply`]; `None` if it has panicked, and all replicas have skipped the command.
-        reply: Option<Vec<u8>>,
+        /// What has come of it.
+        answer: Answer,
     },
-    /// The command with this number wasn't applied, because a higher token has passed its [fence](Replica::command_as).
-    Deposed(u64),
     /// The state now has everything that was committed when this read was requested: see [`Replica::read`].
     Read(u64),
-    /// The voters have changed.
-    Voters(BTreeSet<u32>),
+    /// A change of the voters is committed.
+    Voters(Voters),
     /// A command wasn't applied.
     Failed(Culprit, Failure),
     /// This command, or one since the one with index `equal`, has had another effect on `node`: `apply` isn't deterministic.
@@ -73,14 +75,17 @@ pub enum Output {
         equal: u64,
     },
     /// The state has commands that the others haven't agreed on, as after damage that no log showed. The next record drops the log, so
-    /// keep a copy of it. Pending commands get no answer, and new ones are numbered from 1.
+    /// keep a copy of it. Pending commands get [`Answer::Unknown`].
     Diverged,
-    /// This replica can't follow the others: end it, and keep its log.
-    Stranger(Stranger),
+    /// This member has a log of another first start. The two replicas ignore each other.
+    Unrelated(u32),
+    /// This replica has lost its vote for good: end it, and keep its log.
+    Stop(Stop),
 }
 
 /// A part of a snapshot that another member has asked for.
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Part {
     /// The snapshot.
     pub file: File,
@@ -93,7 +98,8 @@ pub struct Part {
 }
 
 /// A command that has caused trouble.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Culprit {
     /// Its place among all commands, from 1.
     pub index: u64,
@@ -114,19 +120,22 @@ impl fmt::Display for Culprit {
     }
 }
 
-/// Why a replica doesn't belong to the others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stranger {
-    /// Its log is from another first start.
-    Unrelated,
-    /// An operator has let other voters go on without it.
+/// Why a replica has lost its vote for good.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Stop {
+    /// Another disk was started with this node's id, and the voters have agreed to retire this disk.
+    Retired,
+    /// The other nodes went on without this disk: an operator has forced them to, or has moved them all to new disks.
     ShutOut,
 }
 
-impl fmt::Display for Stranger {
+impl fmt::Display for Stop {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unrelated => "its log is from another installation than that of the other nodes",
+            Self::Retired => {
+                "its disk is retired, because another disk has replaced it under the same node id"
+            }
             Self::ShutOut => "an operator has forced other nodes to go on without it",
         })
     }

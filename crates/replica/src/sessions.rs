@@ -12,8 +12,22 @@ use crate::{Failure, State};
 /// The number of skipped commands that are remembered.
 const SKIPPED_MAX: usize = 1024;
 
+/// What has come of a command.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Answer {
+    /// It was applied, and this is the result of [`State::apply`].
+    Reply(Vec<u8>),
+    /// It has panicked, and all replicas have skipped it.
+    Panicked,
+    /// It wasn't applied, because a higher token had passed its [fence](crate::Fence).
+    Deposed,
+    /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
+    Unknown,
+}
+
 /// What the commands so far have done besides changing the state.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     /// The current process of each node.
     processes: VecMap<u32, Session>,
@@ -25,7 +39,7 @@ pub(crate) struct Sessions {
     fences: VecMap<Vec<u8>, u64>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Session {
     incarnation: u64,
     /// Number of the last command that was applied.
@@ -34,6 +48,19 @@ struct Session {
     answers: VecDeque<(u64, Option<Vec<u8>>)>,
     /// The same for commands that a fence has refused.
     refused: VecDeque<u64>,
+}
+
+impl Session {
+    fn answer(&self, number: u64) -> Answer {
+        match self.answers.binary_search_by_key(&number, |it| it.0) {
+            Ok(at) => self.answers[at]
+                .1
+                .clone()
+                .map_or(Answer::Panicked, Answer::Reply),
+            Err(_) if self.refused.binary_search(&number).is_ok() => Answer::Deposed,
+            Err(_) => Answer::Unknown,
+        }
+    }
 }
 
 impl Sessions {
@@ -102,22 +129,15 @@ impl Sessions {
             .filter(|it| it.incarnation == incarnation)
     }
 
-    /// Returns the answer to a process's command; `None` if it hasn't been applied, or was withdrawn.
-    pub(crate) fn answer(
+    /// Returns the answers to a process's commands from number `first` on, as far as they have been applied.
+    pub(crate) fn answers(
         &self,
         node: u32,
         incarnation: u64,
-        number: u64,
-    ) -> Option<&Option<Vec<u8>>> {
-        let answers = &self.session(node, incarnation)?.answers;
-        let at = answers.binary_search_by_key(&number, |it| it.0);
-        Some(&answers[at.ok()?].1)
-    }
-
-    /// Returns true if a fence has refused a process's command.
-    pub(crate) fn is_refused(&self, node: u32, incarnation: u64, number: u64) -> bool {
-        let session = self.session(node, incarnation);
-        session.is_some_and(|it| it.refused.binary_search(&number).is_ok())
+        first: u64,
+    ) -> impl Iterator<Item = (u64, Answer)> {
+        let session = self.session(node, incarnation).into_iter();
+        session.flat_map(move |it| (first..=it.last).map(|number| (number, it.answer(number))))
     }
 
     /// Returns the number of a process's last applied command.
@@ -165,8 +185,8 @@ mod tests {
         // The node's process has restarted.
         assert_eq!(apply(1, 6, 1, 1), (5, 1));
         assert_eq!(apply(1, 5, 4, 4), (5, 1));
-        assert_eq!(sessions.answer(1, 6, 1), Some(&Some(vec![5])));
-        assert_eq!(sessions.answer(1, 5, 3), None);
+        assert!(sessions.answers(1, 6, 1).eq([(1, Answer::Reply(vec![5]))]));
+        assert_eq!(sessions.answers(1, 5, 3).count(), 0);
         assert_eq!((sessions.last(1, 6), sessions.last(3, 1)), (1, 0));
     }
 }

@@ -12,13 +12,16 @@ use ringwright_map::VecMap;
 use ringwright_node::NodeId;
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 use tokio::time::{sleep, timeout};
-use tracing::{Instrument, info_span};
+use tracing::subscriber::NoSubscriber;
+use tracing::{Dispatch, Instrument, dispatcher, info_span};
 
 use crate::address::{Address, Place};
 use crate::cluster::{self, DATA_MAX};
 use crate::directory::{Directory, Keys};
+use crate::error::Stopped;
+use crate::heartbeat::HANG_TIMEOUT;
 use crate::knet::Bound;
 use crate::replica::OpenError;
 use crate::secret::Secret;
@@ -31,6 +34,9 @@ const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 /// A process that was just told to end may still have the port, so it is tried this often, with this pause.
 const BIND_ATTEMPTS: u32 = 20;
 const BIND_PAUSE: Duration = Duration::from_millis(25);
+
+/// A shorter hang timeout would be less than a busy runtime may take to get round to a task.
+const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 
 /// Settings for starting a node; see [`Node::builder`].
 #[derive(Clone, Debug)]
@@ -46,6 +52,10 @@ pub struct Builder {
     directory: Option<PathBuf>,
     data: Vec<u8>,
     timing: TimingKeys,
+    /// True if only [`Node::found`] founds a cluster.
+    founds_on_request: bool,
+    /// See [`Builder::hang_timeout`].
+    hang_timeout: Duration,
 }
 
 /// Why a [`Builder`] can't start a node. Nothing runs then, and the other nodes have noticed nothing.
@@ -64,6 +74,11 @@ pub enum BuildError {
     Locked(PathBuf),
     /// The directory for state that survives a restart can't be used.
     Store(PathBuf, io::Error),
+    /// The disk with this directory has lost its vote for good, in an earlier run: it is [retired](Stopped::Retired) or
+    /// [shut out](Stopped::ShutOut).
+    Stopped(PathBuf, Stopped),
+    /// The node's thread can't be started.
+    Thread(io::Error),
     /// The node can't start.
     Start(StartError),
 }
@@ -88,6 +103,10 @@ impl fmt::Display for BuildError {
                 write!(f, "{} is locked: another node uses it", directory.display())
             }
             Self::Store(directory, error) => write!(f, "{}: {error}", directory.display()),
+            Self::Stopped(directory, why) => {
+                write!(f, "the node in {} can't start: {why}", directory.display())
+            }
+            Self::Thread(error) => write!(f, "the node's thread can't be started: {error}"),
             Self::Start(error) => error.fmt(f),
         }
     }
@@ -108,16 +127,38 @@ impl Builder {
             directory: None,
             data: Vec::new(),
             timing: TimingKeys::default(),
+            founds_on_request: false,
+            hang_timeout: HANG_TIMEOUT,
         }
     }
 
     /// Sets the id, 1 to 65535, and the [address](Address) of every node, this one included.
     ///
-    /// At the cluster's first start, all of them must run with the same ids, and become the voters. From then on the cluster's own list
+    /// Starting all of them with the same ids and empty directories founds a cluster, with them as its voters. A node that lists only
+    /// itself and has a directory needs [`Node::found`] for that: it can't tell its first start from the loss of its disk.
+    ///
+    /// From then on the cluster's own list
     /// holds, which [`Node::add_peer`] and [`Node::remove_peer`] change, and this one only says where to look for the others. Names are
     /// resolved again while their node is silent.
     pub fn peers<A: Into<Address>>(mut self, nodes: impl IntoIterator<Item = (u32, A)>) -> Self {
         self.peers = nodes.into_iter().map(|(id, at)| (id, at.into())).collect();
+        self
+    }
+
+    /// Lets only [`Node::found`] found a cluster. Even if all listed nodes lose their disks, or get the wrong volumes, they then wait for an
+    /// operator instead of starting a new, empty cluster. The cluster may also grow to any size without restarts. Use it in production.
+    pub fn found_on_request(mut self) -> Self {
+        self.founds_on_request = true;
+        self
+    }
+
+    /// Sets how long the program may hang before this node gives up its leaderships and shards. It keeps voting, and is a candidate again
+    /// once the program runs. Default: 10 s. At least 100 ms; `Duration::MAX` means never.
+    ///
+    /// The program hangs while the runtime that has called [`Builder::start`] runs no task, or one call of a replica's `apply` or `read`
+    /// lasts. The node notices that after this time, and before 1.5 times this time. A single task that waits for ever isn't noticed.
+    pub fn hang_timeout(mut self, timeout: Duration) -> Self {
+        self.hang_timeout = timeout;
         self
     }
 
@@ -135,8 +176,9 @@ impl Builder {
         self
     }
 
-    /// Sets the secret that [`Builder::key`] replaces. The node uses it until all members have the new one, so a key can be changed by
-    /// restarting one node after the other. [`Node::change_key`] needs no restart.
+    /// Sets the secret that [`Builder::key`] replaces. The node uses it until all voters and members have the new one, so a key can be
+    /// changed by restarting one node after the other. Until the last voter has the new key, a restart with the old settings rolls back.
+    /// [`Node::change_key`] needs no restart.
     pub fn previous_key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.previous_key = Some(Secret::new(secret.as_ref()));
         self
@@ -183,11 +225,13 @@ impl Builder {
         self
     }
 
-    /// Starts the node on tokio's current runtime. It doesn't wait for the other nodes. Only an empty node that lists nobody else
-    /// listens for 3 s first, in case it belongs to a cluster that has grown.
+    /// Starts the node on a thread of its own, so that it goes on while the program blocks its runtime. It doesn't wait for the other nodes.
+    /// In a simulation, there is no other thread.
+    ///
+    /// Cancel safe: if the future is dropped, the node leaves again.
     ///
     /// # Errors
-    /// If there is no key, a setting is wrong, the port is in use, or the directory is locked or unusable.
+    /// If there is no key, a setting is wrong, the port is in use, or the directory is locked, unusable or retired.
     ///
     /// # Panics
     /// Outside a tokio runtime.
@@ -197,16 +241,69 @@ impl Builder {
 
     fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
-        Box::pin(self.launch().instrument(span))
+        let start = async move {
+            let hang_timeout = self.hang_timeout;
+            let node = if host::simulated().is_some() {
+                self.launch().await?
+            } else {
+                self.launch_on_thread().await?
+            };
+            node.heartbeat
+                .start(node.coordination.clone(), hang_timeout);
+            Ok(node)
+        };
+        Box::pin(start.instrument(span))
+    }
+
+    /// Runs the node on a new thread, with a runtime that ends when the node does.
+    async fn launch_on_thread(self) -> Result<Node, BuildError> {
+        let (started, result) = oneshot::channel();
+        let (span, logger) = (
+            tracing::Span::current(),
+            dispatcher::get_default(Dispatch::clone),
+        );
+        let thread = std::thread::Builder::new().name(format!("ringwright-{}", self.me));
+        let run = move || {
+            // The caller may have a subscriber for its own thread only. Without any, a global one may still come later.
+            let _logger = (!logger.is::<NoSubscriber>()).then(|| dispatcher::set_default(&logger));
+            let runtime = match tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+            {
+                Ok(runtime) => runtime,
+                Err(error) => return drop(started.send(Err(BuildError::Thread(error)))),
+            };
+            let node = runtime.block_on(self.launch().instrument(span));
+            let ended = node.as_ref().map(|node| node.ended.clone()).ok();
+            // If the caller is gone, this drops the node, which then leaves.
+            drop(started.send(node));
+            if let Some(mut ended) = ended {
+                drop(runtime.block_on(ended.wait_for(Option::is_some)));
+            }
+        };
+        thread.spawn(run).map_err(BuildError::Thread)?;
+        result.await.expect("the node's thread has panicked")
     }
 
     async fn launch(self) -> Result<Node, BuildError> {
+        if self.hang_timeout < HANG_TIMEOUT_MIN {
+            let why = format!(
+                "the hang timeout is {:?}, and must be at least {HANG_TIMEOUT_MIN:?}",
+                self.hang_timeout
+            );
+            return Err(BuildError::Invalid(why));
+        }
         let (keys, places) = (self.keys()?, self.places().map_err(BuildError::Invalid)?);
         Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
         let listens = self.listens(&places[&self.me]).await?;
         let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
         let addresses: VecMap<_, _> = addresses.collect();
+        // A node without a disk has nothing to lose, and `add_peer` refuses to let a cluster outgrow it.
+        let is_lone_disk = places.len() == 1 && self.directory.is_some();
         let profile = Profile {
+            founds_by_itself: !self.founds_on_request && !is_lone_disk,
+            // The node fills it in.
+            disk: 0,
             address: addresses[&self.me].clone(),
             listed: places.keys().copied().collect(),
             key: keys.fingerprint(),
@@ -218,6 +315,7 @@ impl Builder {
             self.me,
             places,
             keys,
+            prepared.identity(),
             self.timing.clone(),
             self.directory.clone(),
         )
@@ -238,14 +336,9 @@ impl Builder {
             }
         };
         let node = node.map_err(BuildError::Start)?;
-        if profile.listed.len() == 1 && prepared.is_empty() {
-            directory.await_callers(&node).await;
-        }
-        let started = cluster::start(&node, prepared, profile, Some(directory)).await;
+        let cluster = cluster::start(&node, prepared, profile, self.hang_timeout, Some(directory));
         // Nobody else has the node yet.
-        let _ = node
-            .cluster
-            .set(started.map_err(|error| self.store_error(error))?);
+        let _ = node.cluster.set(cluster);
         Ok(node)
     }
 
@@ -253,6 +346,7 @@ impl Builder {
         let directory = self.directory.clone().unwrap_or_default();
         match error {
             OpenError::Locked(_) => BuildError::Locked(directory),
+            OpenError::Stopped(_, why) => BuildError::Stopped(directory, why),
             OpenError::Store(path, error) => BuildError::Store(path, error),
             other => BuildError::Store(directory, io::Error::other(other)),
         }
@@ -261,7 +355,8 @@ impl Builder {
     fn keys(&self) -> Result<Keys, BuildError> {
         let keys = match (&self.key, self.is_clear) {
             (None, false) => return Err(BuildError::NoKey),
-            (Some(key), false) => Keys::new(&self.name, key, self.previous_key.as_ref()),
+            (Some(key), false) => Keys::new(&self.name, key, self.previous_key.as_ref())
+                .map_err(|why| why.to_string()),
             (None, true) if self.previous_key.is_none() => Ok(Keys::clear(&self.name)),
             _ => Err("the node has a key, but `clear_text` is set too".into()),
         };

@@ -3,6 +3,8 @@
 //! The ring takes every node that has the key, so that one which was away while the cluster has changed can catch up. Only the cluster's
 //! agreed list says who votes. A silent node is looked for at the addresses of its names, and where it has last called from. A node that
 //! answers but isn't in the ring is told where the others are, as no ring takes it before it reaches all of them.
+//!
+//! The links check identities, so neither a node of another cluster nor a retired disk gets into the ring.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -12,19 +14,20 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_cluster::Registry;
 use ringwright_knet::{self as knet, Credentials, LinkStatus, NODES_MAX};
 use ringwright_map::VecMap;
+use ringwright_node::coordination::{ClusterInput, Topic, View};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{Config, NodeId};
+use ringwright_replica::Identity;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
 use crate::address::{Address, Place};
-use crate::knet::{Bound, Knet};
-use crate::request::Topic;
+use crate::error::Refusal;
+use crate::knet::{Bound, Call, Knet};
 use crate::secret::{Secret, public_credentials};
 use crate::{Node, files, host};
 
@@ -32,11 +35,11 @@ use crate::{Node, files, host};
 const PERIOD: Duration = Duration::from_secs(1);
 /// A node that is on no list is forgotten after this silence.
 const GUEST_SILENCE: Duration = Duration::from_mins(1);
-/// A new node that is called waits this many token timeouts for a ring with its callers.
-const JOIN_FACTOR: u32 = 20;
+/// What a node that listens for its cluster allows for the way of a call, and for a late timer.
+const CALL_SLACK: Duration = Duration::from_millis(250);
 /// Calls that wait here. A caller repeats its call.
 const CALLS_MAX: usize = 64;
-/// The file with the agreed peers' addresses, which a node needs before it can ask the others.
+/// The file with the agreed peers' addresses, and the fingerprint of the key in use, which a node needs before it can ask the others.
 const FILE: &str = "peers";
 
 /// The credentials in use, and those that the cluster is about to change to.
@@ -48,7 +51,11 @@ pub(crate) struct Keys {
 }
 
 impl Keys {
-    pub(crate) fn new(name: &str, key: &Secret, previous: Option<&Secret>) -> Result<Self, String> {
+    pub(crate) fn new(
+        name: &str,
+        key: &Secret,
+        previous: Option<&Secret>,
+    ) -> Result<Self, Refusal> {
         let (present, next) = (
             previous.unwrap_or(key).credentials(name)?,
             key.credentials(name)?,
@@ -74,18 +81,25 @@ impl Keys {
         self.next.as_ref().unwrap_or(&self.present).fingerprint()
     }
 
-    fn prepare(&mut self, key: &Secret) -> Result<u32, String> {
+    fn prepare(&mut self, key: &Secret) -> Result<(), Refusal> {
         let next = key.credentials(&self.name)?;
         self.next = Some(next).filter(|next| *next != self.present);
-        Ok(self.fingerprint())
+        Ok(())
+    }
+
+    /// Goes on with the credentials that the node has last used, if these are the newer of its two.
+    ///
+    /// A node that is rolled back may have its two keys the other way round. If it sent with the key that was only tried, each node that
+    /// still has that key prepared would change to it.
+    fn resume(&mut self, fingerprint: u32) {
+        if let Some(next) = self.next.take_if(|it| it.fingerprint() == fingerprint) {
+            self.present = next;
+        }
     }
 }
 
-/// A request to accept a key, and the reply with its fingerprint.
-pub(crate) type KeyChange = (Secret, oneshot::Sender<Result<u32, String>>);
-
-/// The agreed state, and the members while that state is current.
-pub(crate) type Agreed = Option<(std::sync::Arc<Registry>, BTreeSet<u32>)>;
+/// A request to accept a key, and its reply.
+pub(crate) type KeyChange = (Secret, oneshot::Sender<Result<(), Refusal>>);
 
 /// Where another node is.
 #[derive(Debug)]
@@ -140,14 +154,16 @@ pub(crate) struct Directory {
     me: u32,
     entries: VecMap<u32, Entry>,
     keys: Keys,
+    /// The identities of the cluster and of this node's disk, as the links have them.
+    identity: Identity,
     timing: TimingKeys,
     path: Option<PathBuf>,
     /// What the file has.
     stored: String,
     /// The transport and its address, once it is bound.
     bound: Option<(Knet, SocketAddr)>,
-    callers: mpsc::Sender<(u32, SocketAddr)>,
-    calls: mpsc::Receiver<(u32, SocketAddr)>,
+    callers: mpsc::Sender<Call>,
+    calls: mpsc::Receiver<Call>,
     lookups: JoinSet<(u32, Vec<SocketAddr>)>,
     /// True if the node doesn't have the latest of all this.
     is_changed: bool,
@@ -158,6 +174,7 @@ impl Directory {
         me: u32,
         places: VecMap<u32, Place>,
         keys: Keys,
+        identity: Identity,
         timing: TimingKeys,
         path: Option<PathBuf>,
     ) -> Self {
@@ -169,6 +186,7 @@ impl Directory {
                 .map(|(id, place)| (id, Entry::new(Some(place))))
                 .collect(),
             keys,
+            identity,
             timing,
             path,
             stored: String::new(),
@@ -187,6 +205,9 @@ impl Directory {
                 .flatten();
             let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
             let lines = text.lines().filter_map(|line| line.split_once(' '));
+            if let Some((_, key)) = lines.clone().find(|(word, _)| *word == "key") {
+                this.keys.resume(key.parse().unwrap_or_default());
+            }
             this.set_agreed(lines.filter_map(|(id, address)| Some((id.parse().ok()?, address))));
             this.stored = text;
         }
@@ -218,6 +239,15 @@ impl Directory {
             .expect("the builder has checked the settings")
     }
 
+    /// Returns how long an empty node with this many peers in its list listens before it founds a cluster.
+    ///
+    /// The list may be from the first start of a cluster that has since grown to almost twice its size. The other nodes of that cluster
+    /// ping a silent node four times within their token timeout.
+    pub(crate) fn listening_time(&self, listed: usize) -> Duration {
+        let timing = Timing::resolve(&self.timing, (2 * listed - 1).min(NODES_MAX));
+        timing.unwrap_or_else(|_| self.timing()).token() / 4 + CALL_SLACK
+    }
+
     pub(crate) fn config(&self) -> Config {
         let ids: BTreeSet<u32> = self.entries.keys().copied().chain([self.me]).collect();
         Config::new(self.me, ids)
@@ -226,7 +256,17 @@ impl Directory {
     }
 
     fn transport(&self, listen: SocketAddr) -> Knet {
-        let links = knet::Config::new(NodeId(self.me), self.timing().token()).with_callers(true);
+        let voters = self.identity.voters.iter();
+        let identity = knet::Identity {
+            cluster: self.identity.history,
+            disk: self.identity.disk.unwrap_or_default(),
+            generation: self.identity.generation,
+            voters: voters
+                .map(|(id, it)| (NodeId(id), (it.disk, it.generation)))
+                .collect(),
+        };
+        let links = knet::Config::new(NodeId(self.me), self.timing().token());
+        let links = links.with_callers(true).with_identity(identity);
         let paths = self
             .entries
             .iter()
@@ -254,28 +294,6 @@ impl Directory {
         Ok(bound)
     }
 
-    /// Waits for a cluster that knows this node. One that is empty, and lists only itself, would otherwise found a second one at once.
-    pub(crate) async fn await_callers(&mut self, node: &Node) {
-        // Peers ping a silent node four times within their token timeout.
-        let (began, token) = (Instant::now(), self.timing().token());
-        let mut joined =
-            std::pin::pin!(node.until(|node| node.engine().ring().members().len() > 1));
-        loop {
-            let patience = if self.entries.is_empty() {
-                token
-            } else {
-                token * JOIN_FACTOR
-            };
-            tokio::select! {
-                biased;
-                _ = &mut joined => return,
-                () = sleep_until(began + patience) => return,
-                Some((id, from)) = self.calls.recv() => self.on_call(id, from),
-            }
-            self.apply(node).await;
-        }
-    }
-
     async fn apply(&mut self, node: &Node) {
         if let Some((knet, listen)) = &self.bound
             && std::mem::take(&mut self.is_changed)
@@ -287,17 +305,15 @@ impl Directory {
         }
     }
 
-    /// Runs until the node or its cluster ends.
+    /// Runs until the node ends, or the program drops its last handle. `key` gets the fingerprint of the node's newest key.
     pub(crate) async fn run(
         mut self,
         node: Node,
-        mut agreed: watch::Receiver<Agreed>,
+        mut view: watch::Receiver<View>,
         mut key_changes: mpsc::Receiver<KeyChange>,
+        key: watch::Sender<u32>,
     ) {
-        let (mut due, mut introductions) = (
-            Instant::now(),
-            node.listen(Topic::Addresses, &[], CALLS_MAX).await,
-        );
+        let (mut due, mut introductions) = (Instant::now(), node.listen(CALLS_MAX).await);
         loop {
             let mut accepted = None;
             tokio::select! {
@@ -307,35 +323,53 @@ impl Directory {
                     Some((key, reply)) => (accepted, self.is_changed) = (Some((reply, self.keys.prepare(&key))), true),
                     None => return,
                 },
-                Ok(()) = agreed.changed() => {}
+                Ok(()) = view.changed() => {
+                    let view = view.borrow_and_update().clone();
+                    self.on_view(&view);
+                }
                 () = sleep_until(due) => {
                     due = Instant::now() + PERIOD;
                     self.look_around(&node).await;
                 }
                 Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
-                Some((id, from)) = self.calls.recv() => self.on_call(id, from),
+                Some(call) = self.calls.recv() => self.on_call(&node, call),
                 Some(bytes) = introductions.recv() => {
                     let places: Vec<(u16, SocketAddr)> = postcard::from_bytes(&bytes).unwrap_or_default();
                     for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
-                        self.on_call(id.into(), address);
+                        self.on_heard(id.into(), address);
                     }
                 }
             }
-            let latest = agreed.borrow_and_update().clone();
-            if let Some((registry, members)) = latest {
-                self.on_agreed(&registry, &members);
-            }
             self.apply(&node).await;
             if let Some((reply, result)) = accepted {
+                // The others only learn of the key once this node's links accept it.
+                key.send_replace(self.keys.fingerprint());
+                node.coordinate(ClusterInput::Key(self.keys.fingerprint()).into());
                 // The caller may be gone.
                 let _ = reply.send(result);
             }
         }
     }
 
-    fn on_agreed(&mut self, registry: &Registry, members: &BTreeSet<u32>) {
+    fn on_view(&mut self, view: &View) {
+        if view.identity != self.identity {
+            (self.identity, self.is_changed) = (view.identity.clone(), true);
+        }
+        if !view.is_current {
+            return;
+        }
+        let (registry, key) = (&view.registry, self.keys.fingerprint());
+        let ready = registry.running().filter(|(.., it)| it.key == key);
+        let ready: BTreeSet<u32> = ready.map(|(_, id, _)| id).collect();
+        // A voter that is away may just be restarting, and the change can be rolled back until the last voter has the key.
+        let is_ready = view.members.is_subset(&ready) && registry.voters().is_subset(&ready);
+        if let Some(next) = self.keys.next.take_if(|_| is_ready) {
+            info!("all voters and members have the new key, and change to it");
+            (self.keys.present, self.is_changed) = (next, true);
+        }
         let peers = || registry.peers().iter().map(|(id, it)| (*id, &*it.address));
-        let text = peers().fold(String::new(), |mut text, (id, address)| {
+        let text = format!("key {}\n", self.keys.present.fingerprint());
+        let text = peers().fold(text, |mut text, (id, address)| {
             let _ = writeln!(text, "{id} {address}");
             text
         });
@@ -347,16 +381,6 @@ impl Directory {
                 self.resolve(id);
             }
             self.store(text);
-        }
-        let key = self.keys.fingerprint();
-        let ready: BTreeSet<u32> = registry
-            .running()
-            .filter(|(.., it)| it.key == key)
-            .map(|(_, id, _)| id)
-            .collect();
-        if let Some(next) = self.keys.next.take_if(|_| members.is_subset(&ready)) {
-            info!("all members have the new key, and change to it");
-            (self.keys.present, self.is_changed) = (next, true);
         }
     }
 
@@ -440,8 +464,28 @@ impl Directory {
         }
     }
 
+    fn on_call(&mut self, node: &Node, call: Call) {
+        let Call::Ping {
+            node: id,
+            from,
+            has_cluster,
+        } = call
+        else {
+            return node.coordinate(ClusterInput::Retired.into());
+        };
+        if has_cluster && self.identity.history.is_none() {
+            // This node may have got an address that a node of another installation had before. Its own list says which cluster it is
+            // meant for, so a listed node is only looked for where the list says.
+            if self.entries.get(&id).is_some_and(|it| it.given.is_some()) {
+                return;
+            }
+            node.coordinate(ClusterInput::Called.into());
+        }
+        self.on_heard(id, from);
+    }
+
     /// A call may be a replay, so it only moves a node that doesn't answer, and for a while.
-    fn on_call(&mut self, id: u32, from: SocketAddr) {
+    fn on_heard(&mut self, id: u32, from: SocketAddr) {
         let Some(entry) = self.entry(id) else {
             return;
         };

@@ -1,5 +1,6 @@
 //! The event loop around a node.
 
+mod coordinating;
 mod outputs;
 mod requests;
 mod start;
@@ -13,20 +14,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::coordination::Topic;
 use ringwright_node::{
     Config, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
 };
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
 
 use crate::alarm::Alarm;
 use crate::clock::Clock;
+use crate::coordination::Coordination;
 use crate::feed::Feed;
 use crate::log::Log;
 use crate::optional::{HostEvent, Recorder, ResourceRunner};
-use crate::request::{Control, Inbox, Listener, SessionRequest, Topic, Until};
+use crate::request::{Control, Inbox, SessionRequest, Until};
 use crate::sessions::{Dropped, Sessions};
 use crate::store::SharedStore;
 use crate::{Batch, Counters, Ended, Socket, Transport};
@@ -59,8 +62,10 @@ pub struct Driver<T: Transport> {
     consecutive_batches: u32,
     /// Datagrams to send together.
     outgoing: Vec<(Target, Bytes)>,
-    /// These get the datagrams that aren't for the ring.
-    listeners: Vec<Listener>,
+    /// Gets the datagrams with the members' addresses.
+    listener: Option<mpsc::Sender<Bytes>>,
+    /// Replicas, leaders and shards.
+    coordination: Coordination,
     /// Reports whether the node's address is on this machine.
     address: watch::Receiver<bool>,
     /// True while the sender of `address` exists.
@@ -115,6 +120,7 @@ impl<T: Transport> Driver<T> {
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
         self.sessions.flush();
+        self.coordination.finish().await;
         self.saver.finish().await;
         self.log.end();
         if let Some(journal) = &mut self.journal {
@@ -141,8 +147,10 @@ impl<T: Transport> Driver<T> {
             self.handle_link_hints().await?;
             // A node that has the floor sends at its timeout, so these messages share packets.
             self.take_requests();
+            self.coordination.take_requests();
+            self.coordinate().await?;
             self.handle_timeout().await?;
-            self.handle_outputs().await?;
+            self.coordinate().await?;
             self.settle_journal();
             self.check_conditions();
             self.sessions.flush();
@@ -165,6 +173,7 @@ impl<T: Transport> Driver<T> {
             seq = self.saver.reserved(&self.store) => Wakeup::Reserved(seq),
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
+            () = self.coordination.wait(), if self.node.is_some() => Wakeup::Time,
             () = self.alarm.until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
         };
@@ -282,15 +291,12 @@ impl<T: Transport> Driver<T> {
         // The whole batch takes less than a millisecond.
         let now = self.clock.now();
         while let Some(datagram) = self.batch.pop_front() {
-            if let Some((topic, content)) = Topic::split(&datagram) {
-                let is_meant =
-                    |it: &&Listener| it.topic as usize == topic && content.starts_with(&it.key);
-                if let Some(listener) = self.listeners.iter().find(is_meant) {
-                    // Its sender repeats it.
-                    let _ = listener
-                        .contents
-                        .try_send(content.slice(listener.key.len()..));
-                }
+            if let Some(content) = Topic::Addresses.content(&datagram) {
+                // Its sender repeats it.
+                let _ = self
+                    .listener
+                    .as_ref()
+                    .map(|it| it.try_send(datagram.slice_ref(content)));
                 continue;
             }
             self.feed_at(now, Input::Datagram(datagram));

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use ringwright_node::{ConfigError, NodeId};
 
+use crate::error::Stopped;
+
 /// Why a node has stopped running.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -24,6 +26,8 @@ pub enum Ended {
         /// The node where the operator requested it.
         by: NodeId,
     },
+    /// Another disk was started with this node's id, and the voters have retired this one for good.
+    Retired,
     /// The node had to leave while the ring's state could not be stored: its peers were not notified.
     Store(Arc<io::Error>),
     /// The node can't start with its configuration.
@@ -43,6 +47,7 @@ impl fmt::Display for Ended {
             Self::Killed { by } => {
                 write!(f, "the node left: an operator on node {by} killed it")
             }
+            Self::Retired => write!(f, "the node left: {}", Stopped::Retired),
             Self::Store(error) => {
                 write!(
                     f,

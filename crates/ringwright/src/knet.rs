@@ -37,8 +37,24 @@ pub struct Knet {
     addresses: Addresses,
     /// Changed links, shared with the node's clone of this transport.
     pending: Arc<Mutex<Option<Links>>>,
-    /// Gets the id and the address of each node that calls while no link to it works.
-    callers: Option<mpsc::Sender<(u32, SocketAddr)>>,
+    /// Gets the calls of other nodes.
+    callers: Option<mpsc::Sender<Call>>,
+}
+
+/// A packet that no link has taken.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Call {
+    /// A node is looking for this node, and no link to it works.
+    Ping {
+        /// The caller's id.
+        node: u32,
+        /// The address that it has called from.
+        from: SocketAddr,
+        /// True if it belongs to a cluster.
+        has_cluster: bool,
+    },
+    /// A node of the cluster says that this node's disk is retired.
+    Retired,
 }
 
 /// The links according to a corosync.conf.
@@ -84,7 +100,7 @@ impl Knet {
         self
     }
 
-    pub(crate) fn with_callers(mut self, callers: mpsc::Sender<(u32, SocketAddr)>) -> Self {
+    pub(crate) fn with_callers(mut self, callers: mpsc::Sender<Call>) -> Self {
         self.callers = Some(callers);
         self
     }

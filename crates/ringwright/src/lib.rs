@@ -26,8 +26,10 @@
 //! | one leader | [`Node::lead`], [`Node::leader`], [`Term`] |
 //! | work that is spread over the nodes | [`Node::assign`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
-//! | growing, shrinking, replacing | [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
+//! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::force_peers`] |
 //! | messages in one order | [`Node::join`] |
+//!
+//! The node runs on a thread of its own. Your states, and the closures that read them, run on your tokio runtime.
 //!
 //! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade. `docs/embedding/cluster.md` has the guarantees.
 //!
@@ -52,7 +54,7 @@
 //! # Testing
 //! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
 //!
-//! All time comes from tokio, so the loop also runs under a paused or simulated clock; a transport for a real network may provide
+//! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock; a transport for a real network may provide
 //! a better timer.
 #![cfg_attr(
     not(feature = "resources"),
@@ -67,13 +69,16 @@ mod alarm;
 mod builder;
 mod clock;
 mod cluster;
+mod coordination;
 mod directory;
 mod driver;
 mod ended;
+mod error;
 mod feed;
 mod files;
 #[cfg(feature = "corosync-conf")]
 pub mod from_conf;
+mod heartbeat;
 #[doc(hidden)]
 pub mod host;
 #[cfg(feature = "journal")]
@@ -105,14 +110,16 @@ pub use alarm::Alarm;
 pub use builder::{BuildError, Builder};
 use cluster::Handle as ClusterHandle;
 pub use cluster::{Assigning, Assignment, ClusterError, Leader, Leadership, Members, Owner, Term};
+use coordination::Request as CoordinationRequest;
 pub use driver::{Driver, StartError};
 pub use ended::Ended;
+pub use error::{Effect, Refusal, Stopped};
 pub use feed::{NodeEvent, Reader};
 pub use host::spawn;
 pub use knet::{Knet, KnetSocket};
 pub use network::{Network, NetworkSocket};
 pub use node::{Node, Refused};
-use replica::Ties;
+use replica::Progress as StateProgress;
 pub use replica::{Replica, State};
 #[cfg(feature = "resources")]
 pub use resources::{Executor, NoExecutor};

@@ -1,5 +1,6 @@
 //! A handle to a running node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -15,7 +16,7 @@ use tokio::sync::{OnceCell, mpsc, oneshot, watch};
 
 use crate::clock::Clock;
 use crate::feed::{NodeEvent, Reader, Source};
-use crate::request::{Control, Listener, Outbox, SessionRequest, Topic};
+use crate::request::{Control, Outbox, SessionRequest};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
 use crate::{Builder, Counters, Ended, LinkStatus, Statistics};
@@ -48,7 +49,11 @@ pub enum Refused {
     Ended(Ended),
 }
 
-/// A handle to a running node. Clones refer to the same node; when the last one and all sessions are dropped, it leaves cleanly.
+/// A handle to a running node. Clones refer to the same node. It leaves cleanly when the last one is dropped, and so are all its sessions,
+/// replicas, leaderships, assignments and terms.
+///
+/// Each async method is cancel safe: dropping its future never leaves the node in a state that no completed call could have left it in.
+/// A method that only asks something leaves nothing behind. The other methods say what they leave.
 #[derive(Clone, Debug)]
 pub struct Node {
     pub(crate) me: NodeId,
@@ -56,7 +61,10 @@ pub struct Node {
     pub(crate) outbox: Outbox,
     pub(crate) feed: Source,
     pub(crate) cluster: Arc<OnceCell<crate::ClusterHandle>>,
-    pub(crate) ties: Arc<crate::Ties>,
+    /// Takes the requests about replicas, leaders and shards.
+    pub(crate) coordination: mpsc::UnboundedSender<crate::CoordinationRequest>,
+    /// Tells the node that the program still runs.
+    pub(crate) heartbeat: crate::heartbeat::Heartbeat,
     pub(crate) span: tracing::Span,
     pub(crate) directory: Option<Arc<std::path::Path>>,
     pub(crate) ended: watch::Receiver<Option<Ended>>,
@@ -80,22 +88,31 @@ impl Node {
         Builder::new(me)
     }
 
-    /// Returns the datagrams on a topic that begin with `key`, without it. Up to `room` of them may wait.
-    pub(crate) async fn listen(
-        &self,
-        topic: Topic,
-        key: &[u8],
-        room: usize,
-    ) -> mpsc::Receiver<Bytes> {
-        let (contents, datagrams) = mpsc::channel(room);
-        let listener = Listener {
-            topic,
-            key: key.to_vec(),
-            contents,
-        };
+    /// Returns the contents of the datagrams with the members' addresses. Up to `room` of them may wait.
+    pub(crate) async fn listen(&self, room: usize) -> mpsc::Receiver<Bytes> {
+        let (listener, datagrams) = mpsc::channel(room);
         // If the loop is gone, the channel is closed.
         let _ = self.outbox.control.send(Control::Listen(listener)).await;
         datagrams
+    }
+
+    /// Sends a request about replicas, leaders or shards. If the node has ended, the request is dropped, with any sender of a reply.
+    pub(crate) fn coordinate(&self, request: crate::CoordinationRequest) {
+        let _ = self.coordination.send(request);
+    }
+
+    /// Returns true if the node is from a [`Builder`].
+    pub(crate) fn is_built(&self) -> bool {
+        self.cluster
+            .get()
+            .is_some_and(crate::ClusterHandle::is_built)
+    }
+
+    /// Waits until the node has started, and returns the ids of its nodelist.
+    pub(crate) async fn nodelist(&self) -> Result<BTreeSet<u32>, Refused> {
+        self.until(|_| true).await?;
+        self.query(|node| node.config().nodes().iter().map(|it| it.id.0).collect())
+            .await
     }
 
     /// Sends datagrams past the ring. They may be lost.
@@ -105,11 +122,10 @@ impl Node {
         }
     }
 
-    /// Returns a handle for the cluster's own tasks, which mustn't keep the program's handle to the cluster alive.
+    /// Returns a handle for the directory's task, which mustn't keep the program's handle to the cluster alive.
     pub(crate) fn apart(&self) -> Self {
         Self {
             cluster: Arc::default(),
-            ties: Arc::default(),
             ..self.clone()
         }
     }
@@ -137,7 +153,7 @@ impl Node {
 
     /// Joins a process group as a new process. Its pid is this program's process id, incremented for each session.
     ///
-    /// Waits until the node has started.
+    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
     ///
     /// # Errors
     /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
@@ -152,7 +168,7 @@ impl Node {
 
     /// Joins a process group as process `pid` of this node, which must not be in it.
     ///
-    /// Waits until the node has started.
+    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
     ///
     /// # Errors
     /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
@@ -242,6 +258,8 @@ impl Node {
 
     /// Calls votequorum, as `corosync-quorumtool` does.
     ///
+    /// If the future is dropped, the call takes effect completely or not at all.
+    ///
     /// # Errors
     /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
     pub async fn quorum_call(&self, call: QuorumCall) -> Result<(), Refused> {
@@ -251,6 +269,8 @@ impl Node {
     /// Asks all members of the ring to reload corosync.conf, as `corosync-cfgtool -R` does. Returns when the node has accepted
     /// the request. [`Event::Reload`] then reports that it has reached the members; a program that is configured by a file
     /// responds with [`Node::reconfigure`].
+    ///
+    /// If the future is dropped, the call takes effect completely or not at all.
     ///
     /// # Errors
     /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
@@ -262,6 +282,8 @@ impl Node {
     /// does. Meanwhile all members wait as long as corosync before they exclude a silent one. The members learn of this before any
     /// message that is sent here afterwards.
     ///
+    /// If the future is dropped, the call takes effect completely or not at all.
+    ///
     /// # Errors
     /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
     pub async fn set_followed(&self, is_followed: bool) -> Result<(), Refused> {
@@ -269,6 +291,8 @@ impl Node {
     }
 
     /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
+    ///
+    /// If the future is dropped, the call takes effect completely or not at all.
     ///
     /// # Errors
     /// [`Refused::Rejected`] if the node refuses the call. Otherwise as [`Node::query`].
@@ -279,14 +303,12 @@ impl Node {
     /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings
     /// that are fixed at startup must not change, or the call is refused and nothing changes; see [`Input::Reconfigure`].
     ///
+    /// If the future is dropped, the call takes effect completely or not at all.
+    ///
     /// # Errors
     /// Also if a new node has no address, or this one is from a [`Builder`].
     pub async fn reconfigure(&self, config: Config) -> Result<(), Refused> {
-        if self
-            .cluster
-            .get()
-            .is_some_and(crate::ClusterHandle::is_built)
-        {
+        if self.is_built() {
             return Err(Refused::Built);
         }
         self.set_config(config).await
@@ -336,10 +358,9 @@ impl Node {
 
     /// Leaves the cluster cleanly and waits for the end: pending messages are sent first, and the other nodes form their next
     /// ring at once. This node's terms end at once, so stop their work first; other nodes take over without waiting for a lease.
+    ///
+    /// If the future is dropped, the node either leaves completely, or stays as it was.
     pub async fn leave(&self) -> Ended {
-        if let Some(cluster) = self.cluster.get() {
-            cluster.leave().await;
-        }
         // If the loop is gone, the node has already ended.
         let _ = self.outbox.control.send(Control::Leave).await;
         self.ended().await

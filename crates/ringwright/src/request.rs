@@ -23,38 +23,6 @@ const LONG_MAX: usize = 32;
 /// Maximum number of control requests queued for the loop.
 const CONTROLS_MAX: usize = 32;
 
-/// Begins a datagram that isn't for the ring. No frame of Totem begins so.
-const DIRECT: &[u8; 8] = b"rwdirect";
-
-/// The subject of a datagram that isn't for the ring.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Topic {
-    Leases,
-    Addresses,
-    Replicas,
-}
-
-impl Topic {
-    /// Returns the beginning of a datagram. knet writes the receiver into its last four bytes.
-    pub(crate) fn header(self) -> Vec<u8> {
-        [&DIRECT[..], &[self as u8, 0, 0, 0, 0]].concat()
-    }
-
-    /// Returns the number of a datagram's topic, and its content; `None` for a frame of the ring.
-    pub(crate) fn split(datagram: &Bytes) -> Option<(usize, Bytes)> {
-        let (header, content) = datagram.strip_prefix(DIRECT)?.split_first_chunk::<5>()?;
-        Some((header[0].into(), datagram.slice_ref(content)))
-    }
-}
-
-/// Gets the datagrams on a topic whose content begins with `key`, without that key.
-#[derive(Debug)]
-pub(crate) struct Listener {
-    pub(crate) topic: Topic,
-    pub(crate) key: Vec<u8>,
-    pub(crate) contents: mpsc::Sender<Bytes>,
-}
-
 /// A closure to run on the node.
 pub(crate) type Query = Box<dyn FnOnce(Option<&Node>) + Send>;
 
@@ -82,10 +50,10 @@ pub(crate) enum Control {
     Counters(oneshot::Sender<Counters>),
     /// Returns what the loop and the socket have measured.
     Statistics(oneshot::Sender<Statistics>),
-    /// Sends datagrams that begin with a [`Topic::header`], past the ring. They may be lost.
+    /// Sends datagrams with the members' addresses, past the ring. They may be lost.
     Direct(Vec<(NodeId, Bytes)>),
-    /// Passes those that arrive to a listener, in place of an earlier one for the same.
-    Listen(Listener),
+    /// Passes the contents of the datagrams with addresses that arrive to this listener.
+    Listen(mpsc::Sender<Bytes>),
     /// Leaves the cluster cleanly.
     Leave,
 }

@@ -9,6 +9,7 @@ use std::path::Path;
 use ringwright_knet::{Cipher, Credentials, Hash, Key, Suite};
 use zeroize::Zeroizing;
 
+use crate::error::Refusal;
 use crate::host;
 use crate::private_files::with_path;
 
@@ -32,12 +33,9 @@ impl Secret {
     }
 
     /// Returns the credentials of the cluster with this name.
-    pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, String> {
+    pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, Refusal> {
         if self.0.len() < LEN_MIN {
-            return Err(format!(
-                "the key has {} bytes, and needs at least {LEN_MIN}",
-                self.0.len()
-            ));
+            return Err(Refusal::KeyTooShort(self.0.len()));
         }
         let key = Key::derive(&self.0, name.as_bytes());
         Ok(Credentials {

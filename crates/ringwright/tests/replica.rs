@@ -2,11 +2,13 @@
 
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use ringwright::replica::{ApplyError, OpenError};
 use ringwright::{Node, Replica, State};
 use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
 use crate::common::loopback;
@@ -157,7 +159,7 @@ async fn commands_fail_without_a_majority() {
 #[tokio::test]
 async fn a_directory_serves_one_process_at_a_time() {
     let directory = tempfile::tempdir().unwrap();
-    let (one, other) = (one_of_two(170, 1).await, one_of_two(180, 1).await);
+    let (one, other) = (lone_node(170).await, lone_node(180).await);
     let first = alone(&one, List::default(), directory.path())
         .await
         .unwrap();
@@ -186,15 +188,15 @@ async fn a_directory_serves_one_process_at_a_time() {
     assert_eq!(read(&second).await, [7]);
 }
 
-/// Starts node `me` of two whose loopback addresses follow `base`.
-async fn one_of_two(base: u8, me: u32) -> Node {
-    let address = |id: u8| IpAddr::V4(loopback(768 + u16::from(base + id)));
-    let peers = (1..=2).map(|id| (u32::from(id), address(id)));
-    let builder = Node::builder(me)
-        .key([7; 32])
-        .peers(peers)
-        .token_timeout(Duration::from_secs(1));
-    builder.start().await.unwrap()
+/// Starts a cluster of one node, at the loopback address after `base`.
+async fn lone_node(base: u8) -> Node {
+    let address = IpAddr::V4(loopback(768 + u16::from(base + 1)));
+    let builder = Node::builder(1).key([7; 32]).peers([(1, address)]);
+    builder
+        .token_timeout(Duration::from_secs(1))
+        .start()
+        .await
+        .unwrap()
 }
 
 /// Opens a replica that only its own node stores.
@@ -229,7 +231,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
         note,
         text: "x".repeat(len),
     };
-    let node = one_of_two(150, 1).await;
+    let node = lone_node(150).await;
     let refused = alone(&node, value(None, 0), directory.path()).await;
     assert!(matches!(refused, Err(OpenError::Unencodable)));
     let replica = alone(&node, value(Some(1), 0), directory.path())
@@ -237,7 +239,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
         .unwrap();
     assert_eq!(
         replica.apply(value(None, 0)).await,
-        Err(ApplyError::Unreadable)
+        Err(ApplyError::UnencodableCommand)
     );
     let reader = replica.clone();
     let read = tokio::spawn(async move { reader.read(|it| it.text.as_bytes()[0]).await });
@@ -249,31 +251,78 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
     drop(replica);
     node.leave().await;
 
-    let node = one_of_two(150, 1).await;
+    let node = lone_node(150).await;
     let replica = alone(&node, value(Some(1), 0), directory.path())
         .await
         .unwrap();
     assert_eq!(replica.read(|it| it.text.len()).await, Ok(3 << 20));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn of_two_unrelated_histories_one_stops() {
-    let directory = tempfile::tempdir().unwrap();
-    let open = async |me| {
-        let node = one_of_two(160, me).await;
-        let replica = alone(&node, List::default(), directory.path()).await;
-        (node, replica.unwrap())
-    };
-    for me in [1, 2] {
-        let (node, replica) = open(me).await;
-        replica.apply(me).await.unwrap();
-        node.leave().await;
+/// Blocks its thread at each command, until the test lets it go on.
+#[derive(Default, Serialize, Deserialize)]
+struct Blocking;
+
+/// Receives one message for each command of a [`Blocking`] state that may end.
+static GATE: Mutex<Option<mpsc::Receiver<()>>> = Mutex::new(None);
+
+impl State for Blocking {
+    type Command = ();
+    type Reply = ();
+
+    fn apply(&mut self, (): ()) {
+        if std::thread::current().name() == Some("blocked") {
+            // The gate opens for good when its sender is dropped.
+            let _ = GATE.lock().unwrap().as_ref().unwrap().recv();
+        }
     }
-    let ((_one, first), (_two, second)) = (open(1).await, open(2).await);
-    let ended = async |replica: &Replica<List>| replica.watch().wait_for(|_| false).await.is_err();
-    let (survivor, own) = tokio::select! {
-        true = ended(&first) => (second, 2),
-        true = ended(&second) => (first, 1),
+}
+
+/// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit together with node 1.
+#[tokio::test]
+async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
+    let start = async |me: u32| {
+        let peers = (1..=2).map(|id| (u32::from(id), IpAddr::V4(loopback(768 + 160 + id))));
+        let builder = Node::builder(me)
+            .key([7; 32])
+            .peers(peers)
+            .token_timeout(Duration::from_secs(1));
+        let node = builder
+            .hang_timeout(Duration::from_secs(2))
+            .start()
+            .await
+            .unwrap();
+        let replica = node
+            .replica("blocking", Blocking)
+            .in_memory()
+            .timeout(Duration::from_secs(30));
+        (replica.await.unwrap(), node)
     };
-    assert_eq!(read(&survivor).await, [own]);
+    let ((open, gate), (leads, first_token)) = (mpsc::channel(), oneshot::channel());
+    let (done, is_done) = oneshot::channel::<()>();
+    *GATE.lock().unwrap() = Some(gate);
+    let program = async move {
+        let (_replica, node) = start(1).await;
+        let term = node.lead("indexer").await.unwrap().won().await.unwrap();
+        leads.send(term.token()).unwrap();
+        is_done.await.unwrap();
+        term.is_valid()
+    };
+    let thread = std::thread::Builder::new().name("blocked".into());
+    let first = thread.spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        runtime.unwrap().block_on(program)
+    });
+
+    let (replica, node) = start(2).await;
+    let first_token = first_token.await.unwrap();
+    let candidacy = node.lead("indexer").await.unwrap();
+    for _ in 0..20 {
+        replica.apply(()).await.unwrap();
+    }
+    assert!(candidacy.won().await.unwrap().token() > first_token);
+    drop(open);
+    done.send(()).unwrap();
+    assert!(!first.unwrap().join().unwrap());
 }

@@ -118,6 +118,18 @@ impl Disk {
         state.restart();
     }
 
+    /// Puts an empty disk in this one's place. Returns a function that puts this one back, which is then no copy. Call both while the machine
+    /// is off.
+    pub(crate) fn take_out(self: Arc<Self>) -> impl FnOnce() {
+        let (files, origin) = (self.backup(), self.state().origin);
+        self.restore(Files::default());
+        move || {
+            let mut state = self.state();
+            (state.durable, state.origin) = (files, origin);
+            state.restart();
+        }
+    }
+
     /// Flips one bit in one of the largest files, before the zeros at its end. `seed` chooses the bit. Do this while the machine is off.
     pub fn flip_bit(&self, seed: u64) {
         let rng = &mut Rng::new(seed);

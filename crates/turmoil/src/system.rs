@@ -78,6 +78,8 @@ struct State {
     /// The tasks that wait while the process is paused; `None` while it runs.
     paused: Option<Vec<Waker>>,
     has_panicked: bool,
+    /// The names that lead to other addresses than those of turmoil's hosts.
+    aliases: BTreeMap<String, IpAddr>,
     rng: Rng,
 }
 
@@ -127,6 +129,7 @@ impl System {
             network: None,
             paused: None,
             has_panicked: false,
+            aliases: BTreeMap::new(),
             rng,
         };
         Self {
@@ -192,6 +195,11 @@ impl System {
         }
     }
 
+    /// Lets this machine's nodes find a name at this address.
+    pub(crate) fn set_alias(&self, name: &str, address: IpAddr) {
+        self.state().aliases.insert(name.to_owned(), address);
+    }
+
     /// Stops the process's tasks, or lets them run again.
     pub fn set_paused(&self, is_paused: bool) {
         let mut state = self.state();
@@ -245,7 +253,8 @@ impl host::Host for System {
     }
 
     fn resolve(&self, name: &str) -> Option<IpAddr> {
-        Some(turmoil::lookup(name))
+        let alias = self.state().aliases.get(name).copied();
+        Some(alias.unwrap_or_else(|| turmoil::lookup(name)))
     }
 
     fn disk(&self) -> Arc<dyn host::Disk> {

@@ -110,6 +110,8 @@ fn is_host_idle(host: &Host) -> bool {
             !host.paused
                 && !running.deaf()
                 && host.writing.is_none()
+                // Leases are renewed all the time.
+                && running.node.coordinator().is_none()
                 && phase == PhaseName::Operational
         }
         None => host.is_off(),

@@ -1,6 +1,7 @@
 //! The fast engine: an event queue over [`Node`]s, without sockets, threads or a runtime.
 
 mod announcements;
+mod coordinating;
 mod daemon;
 mod device;
 mod disk;
@@ -21,7 +22,8 @@ use bytes::Bytes;
 use ringwright_map::VecMap;
 use ringwright_node::ring::{self, GatherReason, PhaseName};
 use ringwright_node::{
-    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, group, manager,
+    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, coordination, group,
+    manager,
 };
 
 use crate::Rng;
@@ -63,6 +65,8 @@ pub struct Step {
     last_change: LastChange,
     /// The longest time in which the timers of any file so far bring about a change.
     longest_timer: Duration,
+    /// The outputs of replicas, leaders and shards that the caller hasn't taken yet, each with its node.
+    coordinated: Vec<(NodeId, coordination::Output)>,
 }
 
 impl World for Step {
@@ -103,6 +107,7 @@ impl World for Step {
             steps_at_once: 0,
             last_change: LastChange::default(),
             longest_timer: Duration::ZERO,
+            coordinated: Vec::new(),
         }
     }
 
@@ -435,6 +440,7 @@ impl Step {
                     }
                 }
                 Output::Resource(request) => self.serve(id, *request),
+                Output::Coordination(output) => self.coordinated.push((id, *output)),
                 Output::Left => {
                     self.assert_silent(id);
                     self.end(id, RecordKind::Left);

@@ -4,23 +4,24 @@ use std::time::Duration;
 
 use ringwright::replica::ApplyError;
 use ringwright::{
-    Assignment, BuildError, ClusterError, Leadership, Members, Node, Refused, sans_io,
+    Assignment, BuildError, Builder, ClusterError, Leadership, Members, Node, Refusal, Refused,
+    sans_io,
 };
 
 use super::{Lab, List, builder, name};
 
 impl Lab {
-    fn lead(&mut self, id: u32) -> Leadership {
+    pub(super) fn lead(&mut self, id: u32) -> Leadership {
         self.on(id, async |node| node.lead("indexer").await.unwrap())
     }
 
-    fn members(&mut self, id: u32) -> Members {
+    pub(super) fn members(&mut self, id: u32) -> Members {
         self.on(id, async |node| {
             node.watch_members().await.unwrap().borrow().clone()
         })
     }
 
-    fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
+    pub(super) fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
         let end = self.sim.elapsed() + Duration::from_secs(20);
         while !holds(self) {
             assert!(self.sim.elapsed() < end, "it doesn't come about");
@@ -28,13 +29,13 @@ impl Lab {
         }
     }
 
-    fn until_quorate(&mut self, id: u32, present: usize) {
+    pub(super) fn until_quorate(&mut self, id: u32, present: usize) {
         self.until(|lab| {
             Some(lab.members(id)).is_some_and(|it| it.is_quorate && it.present.len() == present)
         });
     }
 
-    fn leads(&mut self, id: u32, candidacy: &Leadership) -> bool {
+    pub(super) fn leads(&mut self, id: u32, candidacy: &Leadership) -> bool {
         let candidacy = candidacy.clone();
         self.on(id, async move |_| candidacy.is_leader())
     }
@@ -84,20 +85,25 @@ fn what_cannot_work_is_refused() {
         ),
         (other().clear_text().peers([(1, "n1")]), "can't listen"),
         (other().clear_text().store("/data"), "is locked"),
+        (
+            other().clear_text().hang_timeout(Duration::ZERO),
+            "hang timeout",
+        ),
     ] {
         let refused: BuildError = lab.on(1, async |_| builder.start().await.unwrap_err());
         assert!(refused.to_string().contains(error), "{refused}");
     }
     lab.on(1, async |node| {
+        node.found().await.unwrap();
         let reconfigured = node.reconfigure(sans_io::Config::new(1, 1..=5)).await;
         assert!(matches!(reconfigured, Err(Refused::Built)));
         assert!(matches!(
             node.add_peer(2, "n1").await,
-            Err(ClusterError::Refused(_))
+            Err(ClusterError::Refused(Refusal::AddressTaken(1)))
         ));
         assert!(matches!(
             node.remove_peer(1).await,
-            Err(ClusterError::Refused(_))
+            Err(ClusterError::Refused(Refusal::Needed(1)))
         ));
         assert!(node.assign("shards", [1, 1]).await.is_err());
     });
@@ -180,48 +186,6 @@ fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
 }
 
 #[test]
-fn a_wiped_founder_joins_the_cluster_that_has_grown_from_it() {
-    let mut lab = Lab::with([builder(1, 1), builder(2, 3), builder(3, 3)], 1);
-    let lists = lab.lists::<3>();
-    lab.until_quorate(1, 3);
-    lab.on(1, async |node| {
-        node.add_peer(2, "n2").await.unwrap();
-        // Nodes 2 and 3 would be a majority beside a wiped node 1.
-        let refused = node.add_peer(3, "n3").await.unwrap_err();
-        assert!(
-            refused.to_string().starts_with("restart node 1"),
-            "{refused}"
-        );
-    });
-    lab.builders.borrow_mut().insert(1, builder(1, 3));
-    lab.reboot(1);
-    let _first = lab.open(1, List::default());
-    lab.until(|lab| lab.on(2, async |node| node.add_peer(3, "n3").await.is_ok()));
-    lab.add(&lists[1], "a").unwrap();
-
-    // An operator goes back to the first list.
-    lab.builders.borrow_mut().insert(1, builder(1, 1));
-    lab.wipe(1);
-    let first = lab.open(1, List::default());
-    assert_eq!(lab.add(&first, "b"), Ok(2));
-
-    // If it is cut off, it founds a cluster of its own. Once refused, it doesn't serve again.
-    lab.sim.partition("n1", "n2");
-    lab.sim.partition("n1", "n3");
-    lab.wipe(1);
-    let first = lab.open(1, List::default());
-    assert_eq!(lab.add(&first, "c"), Ok(1));
-    lab.sim.repair("n1", "n2");
-    lab.sim.repair("n1", "n3");
-    lab.until(|lab| matches!(lab.read(&first), Err(ApplyError::Ended(_))));
-    let again = lab.open_with(1, List::default(), |it| it).err().unwrap();
-    assert!(
-        again.to_string().contains("another installation"),
-        "{again}"
-    );
-}
-
-#[test]
 fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     let mut lab = Lab::new(3, 1);
     let lists = lab.lists::<3>();
@@ -288,4 +252,26 @@ fn the_key_changes_while_commands_go_on() {
     ));
     assert!(!restart(&mut lab, builder(3, 3)));
     assert!(restart(&mut lab, builder(3, 3).key([8; 32])));
+}
+
+#[test]
+fn a_key_is_tried_on_some_nodes_and_rolled_back() {
+    let mut lab = Lab::new(3, 1);
+    lab.until_quorate(1, 3);
+    let mut restart = |id, builder: Builder| {
+        lab.sim.crash(name(id));
+        lab.pass(Duration::from_secs(1));
+        lab.builders.borrow_mut().insert(id, builder);
+        lab.reboot(id);
+        lab.pass(Duration::from_secs(3));
+        assert!((1..=3).all(|id| lab.members(id).present.len() == 3));
+    };
+    for id in [1, 2] {
+        restart(id, builder(id, 3).key([8; 32]).previous_key([7; 32]));
+    }
+    // While node 3 restarts, all members that are left have the new key.
+    restart(3, builder(3, 3));
+    restart(1, builder(1, 3).previous_key([8; 32]));
+    restart(2, builder(2, 3));
+    restart(1, builder(1, 3));
 }

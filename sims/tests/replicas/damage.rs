@@ -101,6 +101,8 @@ fn outcome(disks: [Damage; 3], strangers: &[Files]) -> &'static str {
     }
     let open = |id| lab.open_with(id, List::default(), |it| it.timeout(Duration::from_secs(1)));
     let lists = [1, 2, 3].map(open).map(Result::unwrap);
+    // A new cluster first listens for an old one.
+    lab.pass(Duration::from_secs(2));
     let reads = lists.each_ref().map(|on| {
         let replica = on.1.clone();
         lab.begin(on.0, async move |_| {

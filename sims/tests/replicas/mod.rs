@@ -2,8 +2,11 @@
 
 mod cluster;
 mod damage;
+mod handles;
+mod identity;
 mod own_store;
 mod service;
+mod stateful_set;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use ringwright::State;
 use ringwright::replica::{ApplyError, Earlier, Obstacle, OpenError, Trust};
 use serde::{Deserialize, Serialize};
 
-use super::{Lab, List, name};
+use super::{Lab, List, builder, name};
 
 #[test]
 fn a_command_that_panics_is_undone_and_skipped_everywhere_also_after_restarts() {
@@ -81,7 +81,7 @@ fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
     let all = [1, 2, 3].map(|id| lab.open(id, Uneven::default()));
     let replica = all[0].1.clone();
     lab.begin(1, async move |_| replica.apply("odd".into()).await);
-    lab.pass(Duration::from_secs(1));
+    lab.pass(Duration::from_secs(3));
     let mut stalls = |on: &&_| {
         lab.call(on, async |it| it.status().await)
             .unwrap()
@@ -198,11 +198,15 @@ fn a_backup_on_one_node_becomes_the_state_of_a_new_cluster() {
     );
     lab.add(&lists[2], "lost").unwrap();
     lab.reboot(3);
-    let refused = lab.open_with(3, List::default(), |it| it.restore("/backup"));
-    assert!(matches!(refused, Err(OpenError::NotEmpty(_))));
+    let ignored = lab.open_with(3, List::default(), |it| it.restore("/backup"));
+    assert_eq!(lab.read(&ignored.unwrap()).unwrap(), ["a", "b", "lost"]);
+    lab.builders
+        .borrow_mut()
+        .insert(3, builder(3, 3).store("/new"));
+    lab.reboot(3);
     lab.wipe(1);
     lab.wipe(2);
-    let restored = lab.open_with(3, List::default(), |it| it.store("/new").restore("/backup"));
+    let restored = lab.open_with(3, List::default(), |it| it.restore("/backup"));
     let ([first, _second], _third) = (lab.lists(), restored.unwrap());
     assert_eq!(lab.add(&first, "c"), Ok(3));
     assert_eq!(lab.read(&first).unwrap(), ["a", "b", "c"]);

@@ -12,7 +12,7 @@ mod timers;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::net::IpAddr;
+use core::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
 use ringwright_totem::{Instant, NodeId};
@@ -22,10 +22,14 @@ use crate::crypto::{Slots, Suite};
 use crate::fresh::halves;
 use crate::host::Host;
 use crate::hosts::Hosts;
+use crate::identity::{Adoption, Badge};
 use crate::link::Link;
 use crate::outbox::Outbox;
+use crate::packet::{Body, Ping};
 use crate::resent::Resent;
-use crate::{Config, DropReason, Input, LinkStatus, Output, Rejected, Rekey, Stats, mtu};
+use crate::{
+    Config, DropReason, Input, LinkStatus, Output, PacketType, Rejected, Rekey, Stats, mtu,
+};
 
 /// Maximum length of a message in bytes.
 pub const MESSAGE_LEN_MAX: usize = 65536;
@@ -58,6 +62,8 @@ pub struct Knet {
     renumbered: VecDeque<(u16, u32, u32)>,
     /// Present as long as this node waits for its peers to bring up their links.
     joining: Option<Joining>,
+    /// The cluster that this node is joining while its identity has none.
+    adoption: Adoption,
 }
 
 impl Knet {
@@ -79,6 +85,7 @@ impl Knet {
             // With a single peer, there is no ring to stall.
             joining: (config.nodes.keys().filter(|id| **id != config.me).count() > 1)
                 .then(|| Joining::new(now)),
+            adoption: Adoption::default(),
             config: config.clone(),
         };
         knet.reconfigure(now, config)?;
@@ -131,6 +138,26 @@ impl Knet {
         }
         self.join_if_accepted(now);
         Ok(())
+    }
+
+    /// Answers an [`Event::RetiredCaller`](crate::Event::RetiredCaller): tells the sender, at address `to`, that its disk is retired.
+    /// That stays true, so a replay of the answer does no harm.
+    pub fn dismiss(&mut self, node: NodeId, disk: u64, to: SocketAddr) {
+        let (link, kind) = (0, PacketType::Pong);
+        let pong = Body::Pong(Ping {
+            link,
+            time: [0; 16],
+            seq: 0,
+            timed: false,
+            number: 0,
+        });
+        let bytes = self.outbox.seal_with_badge(pong, node, Some(disk));
+        self.outbox.outputs.push_back(Output::Transmit {
+            link,
+            to,
+            kind,
+            bytes,
+        });
     }
 
     /// Returns the next output.
@@ -234,6 +261,7 @@ impl Knet {
             hosts.push(host);
         }
         self.hosts = Hosts::new(hosts);
+        self.outbox.badge = config.identity.as_ref().map(Badge::new);
         self.config = config;
         self.reroute(now);
         Ok(())

@@ -8,6 +8,7 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::{Knet, TARGET};
 use crate::fresh::halves;
+use crate::identity::Badge;
 use crate::inbox::Received;
 use crate::link::{Link, Redundancy};
 use crate::mtu::Discovery;
@@ -35,21 +36,63 @@ impl Knet {
         if self.suite() != suite {
             self.measure();
         }
-        let packet = Packet::decode(&bytes[range]).map_err(|_| DropReason::Malformed)?;
+        let packet = Packet::decode(&bytes[range.clone()]).map_err(|_| DropReason::Malformed)?;
         let node = NodeId(packet.node.into());
         let index = self.find(node);
+        let mut has_cluster = false;
+        if matches!(packet.body, Body::Ping(_) | Body::Pong(_)) && self.config.identity.is_some() {
+            let badge = Badge::decode(&bytes[range]).ok_or(DropReason::OtherCluster)?;
+            self.check_badge(now, node, &packet.body, &badge)?;
+            if badge.retired.is_some() {
+                return Ok(());
+            }
+            has_cluster = badge.cluster.is_some();
+            if let (Body::Pong(pong), Some(index), Some(cluster)) =
+                (packet.body, index, badge.cluster)
+                && self.hosts[index].link_to(pong.link, from).is_some()
+            {
+                self.adoption.renew(now, cluster);
+            }
+        }
         if self.config.reports_callers
             && matches!(packet.body, Body::Ping(_))
             && ![NodeId(0), self.config.me].contains(&node)
             && index.is_none_or(|index| !self.hosts[index].is_direct())
         {
-            self.outbox.event(Event::Caller(node));
+            self.outbox.event(Event::Caller { node, has_cluster });
             if index.is_none() {
                 return Ok(());
             }
         }
         let index = index.ok_or(DropReason::Node)?;
         self.on_packet(now, index, (link, from), packet.body, len)
+    }
+
+    /// Fails unless the sender of a ping or a pong with this badge may have a link to this node.
+    fn check_badge(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        body: &Body<'_>,
+        badge: &Badge,
+    ) -> Result<(), DropReason> {
+        let Some(identity) = &self.config.identity else {
+            return Ok(());
+        };
+        let admitted = identity.admit(now, self.adoption, node, badge);
+        if admitted == Err(DropReason::Retired) && matches!(body, Body::Ping(_)) {
+            let disk = badge.disk;
+            self.outbox.event(Event::RetiredCaller { node, disk });
+        }
+        admitted?;
+        // The sender takes this address for that of another node.
+        if u32::from(badge.to) != self.config.me.0 {
+            return Err(DropReason::Misdirected);
+        }
+        if badge.retired == Some(identity.disk) {
+            self.outbox.event(Event::Retired);
+        }
+        Ok(())
     }
 
     /// Handles a packet of `len` bytes from the host at `index`, which arrived on this link from this address.

@@ -1,4 +1,4 @@
-//! Applies committed entries to the state, and has the state saved and loaded.
+//! Hands committed entries to the state, one batch at a time, and has the state saved and loaded.
 //!
 //! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the commands before that one
 //! again, and waits. Once a majority of the voters has reported the same panic, an entry tells all replicas to skip the command.
@@ -9,10 +9,9 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use super::digests::excerpt;
 use super::{Phase, Replica};
-use crate::batch::Command;
-use crate::log::{Entry, EntryKind, File, Log, Snapshot, length};
+use crate::apply::{Applied, Apply};
+use crate::log::{Entry, EntryKind, File, Log, Snapshot, Trust, length};
 use crate::message::TermMessage;
 use crate::output::{Culprit, Output};
 use crate::sessions::Sessions;
@@ -21,17 +20,31 @@ use crate::{Failure, State};
 /// Time until a command or a snapshot is tried again.
 const RETRY: Duration = Duration::from_secs(1);
 
+/// A batch ends with the entry that exceeds this many bytes.
+const BATCH_BYTES: usize = 256 << 10;
+
 /// Up to this index, a snapshot is made whenever the index has grown fourfold. So a program's tests meet snapshots too.
 const YOUNG: u64 = 1024;
 
 /// How far the state has got.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent jobs")]
 pub(super) struct Applier {
-    pub(super) sessions: Sessions,
+    /// What the applied commands have done; `None` while the sessions are away with a batch.
+    sessions: Option<Sessions>,
+    /// True while a batch is away. If the state is reset meanwhile, the sessions are back before the batch, and its result is void.
+    is_applying: bool,
+    /// The number of commands that the state has.
+    pub(super) commands: u64,
     /// The index of the last entry that the state has completely.
     pub(super) applied: u64,
+    /// The index of the last entry that is in the log and committed, so that the state may take it.
+    pub(super) until: u64,
     /// Size of the applied entries that the snapshot doesn't cover, in bytes.
-    applied_bytes: usize,
+    pub(super) applied_bytes: usize,
+    /// True if the state waits in front of a command that has panicked, and no entry that might skip the command has come since.
+    is_blocked: bool,
     /// The commands that committed entries say to skip, and the index of the last entry that was searched for them.
     skips: BTreeSet<u64>,
     searched: u64,
@@ -57,18 +70,16 @@ pub(super) struct Applier {
 impl Applier {
     /// The state is that of the log's snapshot.
     pub(super) fn reset(&mut self, log: &Log, commands: u64) {
-        let base = log.base.as_ref();
-        self.sessions = base.map(|base| base.sessions.clone()).unwrap_or_default();
-        if base.is_none() {
-            self.sessions.commands = commands;
-        }
-        (self.applied, self.searched, self.applied_bytes) = (log.covered(), log.covered(), 0);
+        let sessions = log.base.as_ref().map(|base| base.sessions.clone());
+        self.commands = sessions.as_ref().map_or(commands, |it| it.commands);
+        self.sessions.insert(sessions.unwrap_or_default()).commands = self.commands;
+        (self.applied, self.until, self.searched) = (log.covered(), log.covered(), log.covered());
+        (self.applied_bytes, self.is_blocked) = (0, false);
         self.skips.clear();
     }
 
     fn end_stall(&mut self) {
-        self.stall
-            .take_if(|(it, _)| it.index <= self.sessions.commands);
+        self.stall.take_if(|(it, _)| it.index <= self.commands);
     }
 
     pub(super) fn has_failed_to_compact(&self) -> bool {
@@ -76,14 +87,15 @@ impl Applier {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        !self.is_loading && !self.is_compacting
+        !self.is_loading && !self.is_compacting && !self.is_applying
     }
 }
 
 /// The way to a snapshot of the state as it is when [`Output::Compact`] is returned.
 ///
 /// Save that state at once, or a copy that is made on another thread: load [`Compaction::from`], and [replay](Compaction::replay).
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Compaction {
     /// The last snapshot.
     pub from: Option<File>,
@@ -100,7 +112,7 @@ impl Compaction {
     /// Applies the commands between the last snapshot and the new one.
     pub fn replay(mut self, state: &mut impl State) -> Result<(), Failure> {
         for entry in self.entries {
-            for command in commands(&entry) {
+            for command in entry.commands() {
                 self.sessions.apply(&command, &self.skips, state)?;
             }
         }
@@ -108,79 +120,88 @@ impl Compaction {
     }
 }
 
-fn commands(entry: &Entry) -> impl Iterator<Item = Command<'_>> {
-    let batch = match &entry.kind {
-        EntryKind::Commands(batch) => Some(batch),
-        EntryKind::Voters(_) | EntryKind::Skip(_) => None,
-    };
-    batch.into_iter().flat_map(crate::batch::Batch::commands)
-}
-
-/// Stands in for the state in front of a command that has panicked.
-struct Guarded<'a, S>(&'a mut S, Option<u64>);
-
-impl<S: State> State for Guarded<'_, S> {
-    fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
-        if self.1 == Some(index) {
-            return Err(Failure::Panicked);
-        }
-        self.0.apply(index, command)
-    }
-}
-
-impl<S: State> Replica<S> {
-    /// Applies the entries up to this index, which are committed and in the log.
-    pub(super) fn apply(&mut self, now: Duration, until: u64) {
+impl Replica {
+    /// The entries up to this index are committed and in the log.
+    pub(super) fn on_committed(&mut self, until: u64) {
         let applier = &mut self.applier;
-        applier.retry_at.take_if(|at| *at <= now);
-        if applier.is_void || applier.retry_at.is_some() {
+        applier.until = applier.until.max(until);
+        // Only the sessions know whether the state has a command that is to be skipped.
+        let Some(sessions) = applier.sessions.as_ref().filter(|_| !applier.is_void) else {
             return;
-        }
+        };
         let mut has_applied_one = false;
-        for entry in self.log.between(applier.searched, until) {
+        for entry in self.log.between(applier.searched, applier.until) {
+            applier.is_blocked = false;
             if let EntryKind::Skip(index) = entry.kind {
                 applier.skips.insert(index);
-                has_applied_one |= applier.sessions.has_applied(index);
+                has_applied_one |= sessions.has_applied(index);
             }
         }
+        applier.searched = applier.until;
         if has_applied_one {
-            return self.diverge();
+            self.diverge();
         }
-        applier.searched = applier.searched.max(until);
-        if let Some((culprit, failure)) = self.apply_entries(now, until) {
-            self.on_failure(now, &culprit, failure);
-        }
-        self.applier.end_stall();
-        self.answer();
     }
 
-    /// Returns the command at which the state has stopped.
-    fn apply_entries(&mut self, now: Duration, until: u64) -> Option<(Culprit, Failure)> {
-        let applier = &mut self.applier;
-        let panicked = applier
-            .stall
-            .as_ref()
-            .filter(|it| it.1 == Failure::Panicked);
-        let mut state = Guarded(&mut self.state, panicked.map(|it| it.0.index));
-        for entry in self.log.between(applier.applied, until) {
-            for command in commands(entry) {
-                let (index, payload) = (
-                    applier.sessions.commands + 1,
-                    command.payload.unwrap_or_default(),
-                );
-                match applier.sessions.apply(&command, &applier.skips, &mut state) {
-                    Ok(Some(reply)) => self.digests.note(now, index, command.node, payload, reply),
-                    Ok(None) => {}
-                    Err(failure) => {
-                        let (node, start) = (command.node, excerpt(payload).into());
-                        return Some((Culprit { index, node, start }, failure));
-                    }
-                }
-            }
-            applier.applied += 1;
-            applier.applied_bytes += entry.size();
+    /// Returns the next batch for the state, if one is due.
+    pub(super) fn next_batch(&mut self) -> Option<Box<Apply>> {
+        let applier = &self.applier;
+        let may_apply = applier.retry_at.is_none() && !applier.is_blocked;
+        let until = if may_apply { applier.searched } else { 0 };
+        let is_due = applier.applied < until || self.digests.is_wanted();
+        if !is_due || applier.is_applying || applier.is_void {
+            return None;
         }
-        None
+        let mut bytes = 0;
+        let entries = self
+            .log
+            .between(applier.applied, until)
+            .take_while(|entry| {
+                let fits = bytes < BATCH_BYTES;
+                bytes += entry.size();
+                fits
+            });
+        let panicked = applier.stall.as_ref();
+        let panicked = panicked.filter(|it| it.1 == Failure::Panicked);
+        let batch = Apply {
+            entries: entries.cloned().collect(),
+            skips: applier.skips.clone(),
+            panicked: panicked.map(|it| it.0.index),
+            own: self.own_commands(),
+            wants_digest: self.digests.begin_batch(),
+            sessions: self.applier.sessions.take().expect("no batch is away"),
+        };
+        self.applier.is_applying = true;
+        Some(Box::new(batch))
+    }
+
+    /// An [`Output::Apply`] is done.
+    ///
+    /// # Panics
+    /// If no batch is away.
+    pub fn on_applied(&mut self, now: Duration, applied: Applied) {
+        let own = self.own_commands();
+        let applier = &mut self.applier;
+        assert!(take(&mut applier.is_applying), "no batch is away");
+        if applier.sessions.is_none() {
+            let last = applied.sessions.last(own.node, own.incarnation);
+            applier.commands = applied.sessions.commands;
+            applier.sessions = Some(applied.sessions);
+            applier.applied += applied.entries;
+            applier.applied_bytes += applied.bytes;
+            assert!(
+                applier.applied <= applier.until,
+                "an uncommitted entry was applied"
+            );
+            applier.end_stall();
+            self.answer(last, applied.answers);
+            self.on_effects(now, applied.effects, applied.digest);
+            if let Some((culprit, failure)) = applied.failure {
+                self.on_failure(now, &culprit, failure);
+            }
+        }
+        self.on_committed(0);
+        self.advance(now);
     }
 
     fn on_failure(&mut self, now: Duration, culprit: &Culprit, failure: Failure) {
@@ -194,6 +215,7 @@ impl<S: State> Replica<S> {
             self.applier.retry_at = Some(now + RETRY);
             return;
         }
+        self.applier.is_blocked = true;
         if is_new && !self.config.has_own_store {
             self.load();
         }
@@ -209,8 +231,8 @@ impl<S: State> Replica<S> {
             return;
         };
         following.panicked.insert(from, index);
-        let agrees = |node: &&u32| following.panicked.get(node) == Some(&index);
-        if self.voters.iter().filter(agrees).count() > self.voters.len() / 2 {
+        let agrees = |node| following.panicked.get(&node) == Some(&index);
+        if following.is_majority(&self.voters, agrees) {
             following.panicked.retain(|_, at| *at != index);
             self.append(EntryKind::Skip(index));
         }
@@ -234,7 +256,11 @@ impl<S: State> Replica<S> {
         if is_loaded && self.log.base.is_some() {
             self.applier.is_void = false;
             self.applier.end_stall();
-            self.answer();
+            // The snapshot may have commands of this process.
+            let own = self.own_commands();
+            let sessions = self.applier.sessions.as_ref().expect("a load resets them");
+            let last = sessions.last(own.node, own.incarnation);
+            self.answer(last, own.answers(sessions).collect());
         } else {
             self.lose_state();
         }
@@ -245,11 +271,11 @@ impl<S: State> Replica<S> {
     pub(super) fn diverge(&mut self) {
         self.outputs.push_back(Output::Diverged);
         self.lose_state();
-        self.forget_commands();
+        self.begin_session();
     }
 
     fn lose_state(&mut self) {
-        self.log.doubt(crate::Trust::Damaged);
+        self.log.trust = Trust::Damaged;
         self.drop_log();
         (self.applier.is_void, self.applier.stall) = (true, None);
         self.leases.end();
@@ -318,10 +344,11 @@ impl<S: State> Replica<S> {
         if !founds && (!is_due || self.log.base.is_none()) {
             return None;
         }
+        let sessions = applier.sessions.as_ref().expect("no batch is away");
         let base = self.log.base.as_ref();
         let compaction = Compaction {
             from: self.log.file(),
-            commands: applier.sessions.commands,
+            commands: applier.commands,
             needs_file: !self.config.has_own_store || !applier.borrowers.is_empty(),
             sessions: base.map(|base| base.sessions.clone()).unwrap_or_default(),
             entries: self
@@ -338,7 +365,7 @@ impl<S: State> Replica<S> {
                 .voters_at(applier.applied)
                 .unwrap_or(&self.voters)
                 .clone(),
-            sessions: applier.sessions.clone(),
+            sessions: sessions.clone(),
             file: None,
         };
         self.applier.spread = length(self.random() % 5);

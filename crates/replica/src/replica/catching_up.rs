@@ -10,7 +10,6 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::{Phase, Replica};
-use crate::State;
 use crate::log::{Change, Entry, File, Position, Snapshot, length};
 use crate::message::{Fetch, Message, TermMessage};
 use crate::output::{Output, Part};
@@ -27,7 +26,8 @@ const REST: u32 = 2;
 const IDLE_FACTOR: usize = 8;
 
 /// This member's requests to its donor.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Fetching {
     /// When the open request was sent.
     asked: Option<Duration>,
@@ -42,7 +42,8 @@ pub(super) struct Fetching {
     pub(super) download: Option<Download>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Download {
     snapshot: Snapshot,
     pub(super) file: File,
@@ -74,7 +75,7 @@ impl Fetching {
     }
 }
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Returns true if the log lacks entries before the tail, and nothing else has to happen first.
     fn has_to_fetch(&self) -> bool {
         let Phase::Following(following) = &self.phase else {
@@ -301,6 +302,11 @@ impl<S: State> Replica<S> {
         }
         if !self.log.contains(after) {
             return;
+        }
+        if after.index == 0 && !self.log.is_empty() {
+            // This log is from an attempt at the first start that has failed, so even its first state may differ from the agreed one.
+            self.fetching.on_answer(now);
+            return self.drop_log();
         }
         following.is_matched = true;
         self.fetching.on_answer(now);

@@ -4,13 +4,13 @@
 //! compared if both members have paused after the same command.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::Replica;
-use crate::State;
+use crate::apply::Effect;
 use crate::log::length;
 use crate::message::{Digests, TermMessage};
 use crate::output::{Culprit, Output};
@@ -20,25 +20,26 @@ const DELAY: Duration = Duration::from_millis(100);
 /// The number of commands that are remembered, and sent at most. A busier replica only compares some of its commands.
 const KEPT: usize = 4096;
 const SENT: usize = 256;
-/// The bytes of a command that are kept to name it.
-const EXCERPT: usize = 40;
 
-pub(super) fn excerpt(command: &[u8]) -> &[u8] {
-    &command[..command.len().min(EXCERPT)]
-}
-
-#[derive(Debug)]
-struct Noted {
-    reply: u16,
-    node: u32,
-    len: usize,
-    start: [u8; EXCERPT],
+/// How far the next message with digests has got.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+enum Step {
+    /// No message is due.
+    #[default]
+    Idle,
+    /// The next batch is to bring back the digest of the state.
+    Wanted,
+    /// That batch is away.
+    Asked,
 }
 
 /// The latest commands of this member.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Recent {
-    commands: VecDeque<Noted>,
+    commands: VecDeque<Effect>,
+    step: Step,
     /// The index of the last one, and of the last one that was sent.
     index: u64,
     sent: u64,
@@ -52,31 +53,34 @@ pub(super) struct Recent {
 }
 
 impl Recent {
-    pub(super) fn note(
-        &mut self,
-        now: Duration,
-        index: u64,
-        node: u32,
-        command: &[u8],
-        reply: &[u8],
-    ) {
-        if index != self.index + 1 {
+    fn note(&mut self, now: Duration, effect: Effect) {
+        if effect.index != self.index + 1 {
             self.commands.clear();
         } else if self.commands.len() == KEPT {
             self.commands.pop_front();
         }
-        let [low, high, ..] = xxh3_64(reply).to_le_bytes();
-        let (len, mut start) = (excerpt(command).len(), [0; EXCERPT]);
-        start[..len].copy_from_slice(excerpt(command));
-        let reply = u16::from_le_bytes([low, high]);
-        self.commands.push_back(Noted {
-            reply,
-            node,
-            len,
-            start,
-        });
-        self.index = index;
+        self.index = effect.index;
+        self.commands.push_back(effect);
         self.due.get_or_insert(now + DELAY);
+    }
+
+    /// Returns true if a batch has to go to the state for its digest, even without commands.
+    pub(super) fn is_wanted(&self) -> bool {
+        self.step == Step::Wanted
+    }
+
+    /// A batch goes to the state. Returns true if the batch is to bring back the state's digest.
+    pub(super) fn begin_batch(&mut self) -> bool {
+        let is_wanted = self.is_wanted();
+        if is_wanted {
+            self.step = Step::Asked;
+        }
+        is_wanted
+    }
+
+    /// Returns the number of commands for the next message.
+    fn unsent(&self) -> usize {
+        length(self.index - self.sent.min(self.index)).min(SENT)
     }
 
     /// The state is replaced.
@@ -84,29 +88,48 @@ impl Recent {
         *self = Self::default();
     }
 
-    fn noted(&self, index: u64) -> Option<&Noted> {
+    fn noted(&self, index: u64) -> Option<&Effect> {
         let age = length(self.index.checked_sub(index)?);
         self.commands
             .get(self.commands.len().checked_sub(age.checked_add(1)?)?)
     }
 }
 
-impl<S: State> Replica<S> {
-    pub(super) fn send_digests(&mut self, now: Duration) {
+impl Replica {
+    pub(super) fn on_digest_timeout(&mut self, now: Duration) {
         let recent = &mut self.digests;
         if recent.due.take_if(|at| *at <= now).is_none() || self.applier.is_void {
             return;
         }
-        let count = length(recent.index - recent.sent.min(recent.index)).min(SENT);
-        let replies = recent
-            .commands
-            .range(recent.commands.len().saturating_sub(count)..);
-        let is_paused = count < SENT && recent.index == self.applier.sessions.commands;
+        if recent.unsent() < SENT {
+            recent.step = Step::Wanted;
+        } else {
+            // The other members hardly pause after the same command as this busy one, so the digest of its state would be wasted.
+            self.send_digests(now, None);
+        }
+    }
+
+    /// A batch has had these effects, and has left the state with this digest.
+    pub(super) fn on_effects(&mut self, now: Duration, effects: Vec<Effect>, state: Option<u64>) {
+        for effect in effects {
+            self.digests.note(now, effect);
+        }
+        if self.digests.step == Step::Asked {
+            self.digests.step = Step::Idle;
+            let is_paused = self.digests.index == self.applier.commands;
+            self.send_digests(now, state.filter(|_| is_paused));
+        }
+    }
+
+    fn send_digests(&mut self, now: Duration, state: Option<u64>) {
+        let recent = &mut self.digests;
+        let first = recent.commands.len().saturating_sub(recent.unsent());
+        let replies = recent.commands.range(first..);
         let digests = Digests {
             version: self.config.version,
             index: recent.index,
             replies: replies.map(|it| it.reply).collect(),
-            state: is_paused.then(|| self.state.digest()).flatten(),
+            state,
         };
         recent.sent = recent.index;
         // While commands keep coming, a lost message has successors, and one on the ring would interrupt their sender.
@@ -156,11 +179,7 @@ impl<S: State> Replica<S> {
             .noted(index)
             .filter(|_| !recent.differences.contains_key(&node))
         {
-            let culprit = Culprit {
-                index,
-                node: noted.node,
-                start: noted.start[..noted.len].into(),
-            };
+            let culprit = noted.culprit();
             recent.differences.insert(node, culprit.clone());
             self.outputs.push_back(Output::Differs {
                 node,

@@ -2,7 +2,9 @@
 
 mod applying;
 mod catching_up;
+mod commands;
 mod digests;
+mod invariants;
 mod reads;
 mod reports;
 mod status;
@@ -10,35 +12,34 @@ mod terms;
 mod voters;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use core::mem::{replace, take};
+use core::mem::replace;
 use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::batch::{self, Batch, Fence};
+use crate::Config;
 use crate::election::Ballot;
 use crate::following::{Following, Tail};
 use crate::lease::Leases;
 use crate::log::{Change, Entry, EntryKind, File, Log, Record, Snapshot, Term, Trust, length};
 use crate::message::{Hello, Message, TermMessage};
-use crate::output::Output;
-use crate::{Config, State};
+use crate::output::{Output, Stop};
+use crate::voter::{DiskId, Voters};
 use applying::Applier;
 pub use applying::Compaction;
 use catching_up::Fetching;
+use commands::Commands;
 use digests::Recent;
 pub use status::Status;
 use terms::Discovery;
 
-/// Payload bytes that fill a message.
-const MESSAGE_BYTES: usize = 32 << 10;
-
 /// The log of a replica whose state can't keep up takes this many buffers more than usual.
 const UNAPPLIED_BUFFERS: usize = 8;
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
     /// The ring has just broken, or this member isn't in the group.
     Detached,
@@ -50,7 +51,8 @@ enum Phase {
 }
 
 /// The records that are being stored.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Saves {
     /// The numbers of the last record, and of the last one that is stored.
     issued: u64,
@@ -60,7 +62,8 @@ struct Saves {
     bytes: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Save {
     bytes: usize,
     /// The term whose log this member then has, and up to which index.
@@ -69,41 +72,14 @@ struct Save {
     replaces: Option<File>,
 }
 
-/// The commands of this process.
-#[derive(Debug, Default)]
-struct Commands {
-    /// Random number of this process.
-    incarnation: u64,
-    /// The uncommitted ones, of which the last has the number `last`. `None` if withdrawn.
-    pending: VecDeque<Option<Vec<u8>>>,
-    last: u64,
-    /// The fences of those that have one, by number.
-    fences: BTreeMap<u64, Fence>,
-    /// Number of the last one that was sent.
-    sent: u64,
-    /// The next batch: the number of its first command, and the payloads.
-    first: u64,
-    payloads: Vec<u8>,
-}
-
-impl Commands {
-    /// Returns the number of the first uncommitted command.
-    fn awaited(&self) -> u64 {
-        self.last + 1 - self.pending.len() as u64
-    }
-
-    fn get(&mut self, number: u64) -> Option<&mut Option<Vec<u8>>> {
-        let at = number.checked_sub(self.awaited())?;
-        self.pending.get_mut(length(at))
-    }
-}
-
-/// A replica of a [`State`]. Drain [`Replica::poll_output`] after each call. Times are relative to any fixed moment.
-#[derive(Debug)]
-pub struct Replica<S> {
+/// A replica of a [`State`](crate::State). Drain [`Replica::poll_output`] after each call. Times are relative to any fixed moment.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Replica {
     config: Config,
     random: u64,
-    state: S,
+    /// The identity of the log.
+    disk: DiskId,
     log: Log,
     tail: Tail,
     saves: Saves,
@@ -114,9 +90,12 @@ pub struct Replica<S> {
     /// A snapshot whose bytes have changed on the disk.
     damaged: Option<File>,
     digests: Recent,
-    /// The latest voters, and the last ones reported to the caller.
-    voters: BTreeSet<u32>,
-    reported_voters: BTreeSet<u32>,
+    /// The latest voters, which may not be committed yet.
+    voters: Voters,
+    /// The latest voters that are known to be committed.
+    committed_voters: Voters,
+    /// False if the caller awaits [`Output::Voters`] even though nothing changes.
+    are_voters_reported: bool,
     /// Requested changes: true to add a voter, false to remove it.
     requested_changes: VecMap<u32, bool>,
     members: BTreeSet<u32>,
@@ -133,20 +112,22 @@ pub struct Replica<S> {
     outputs: VecDeque<Output>,
 }
 
-impl<S: State> Replica<S> {
-    /// Creates a replica from its stored log. `state` is that of [`Log::snapshot`], or the initial one.
-    pub fn new(config: Config, log: Log, state: S, now: Duration) -> Self {
-        let voters = log.voters().unwrap_or(&config.voters).clone();
+impl Replica {
+    /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one.
+    pub fn new(config: Config, log: Log, now: Duration) -> Self {
         // A removed voter may hold a lease unless the removal is committed, which requires that it has stored the removal, too.
-        let all = &log.past_voters() | &voters;
-        let others = all.into_iter().filter(|node| *node != config.me);
+        let others = log.past_voters().into_iter();
+        let others = others.filter(|(_, disk)| Some(*disk) != log.disk);
         let mut applier = Applier::default();
         applier.reset(&log, config.commands);
         let mut replica = Self {
             leases: Leases::new(config.lease, now, others),
             random: config.seed | 1,
             config,
-            state,
+            disk: log.disk.unwrap_or_default(),
+            voters: Voters::default(),
+            committed_voters: log.identity().voters,
+            are_voters_reported: false,
             log,
             tail: Tail::default(),
             saves: Saves::default(),
@@ -155,8 +136,6 @@ impl<S: State> Replica<S> {
             lent: VecMap::new(),
             damaged: None,
             digests: Recent::default(),
-            voters,
-            reported_voters: BTreeSet::new(),
             requested_changes: VecMap::new(),
             members: BTreeSet::new(),
             hellos: VecMap::new(),
@@ -168,7 +147,13 @@ impl<S: State> Replica<S> {
             barriers: 0,
             outputs: VecDeque::new(),
         };
-        replica.forget_commands();
+        replica.voters = replica.logged_voters();
+        if replica.log.disk.is_none() {
+            // Promises and entries are stored after this record, so nothing counts under an identity that a crash could lose.
+            replica.disk = replica.random();
+            replica.save(Change::Disk(replica.disk));
+        }
+        replica.begin_session();
         replica
     }
 
@@ -184,18 +169,16 @@ impl<S: State> Replica<S> {
         {
             self.reads.push(number);
         }
-        let output = self.outputs.pop_front();
-        output.or_else(|| self.compaction().map(Output::Compact))
+        // A snapshot begins between two batches of commands. It goes first, or steady commands would never leave it a turn.
+        self.outputs
+            .pop_front()
+            .or_else(|| self.compaction().map(Output::Compact))
+            .or_else(|| self.next_batch().map(Output::Apply))
     }
 
-    /// Returns the state on this node, which may lag behind; `None` while it waits for a snapshot in place of a wrong one.
-    pub fn state(&self) -> Option<&S> {
-        (!self.applier.is_void).then_some(&self.state)
-    }
-
-    /// Returns the state, to save or load it.
-    pub fn state_mut(&mut self) -> &mut S {
-        &mut self.state
+    /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the state may be read, though it may lag.
+    pub fn has_state(&self) -> bool {
+        !self.applier.is_void
     }
 
     /// Returns the number of entries that the state has.
@@ -223,42 +206,6 @@ impl<S: State> Replica<S> {
             .chain(download)
     }
 
-    /// Issues a command. Returns its number, under which it is answered once it is committed. It is resent after each change of
-    /// membership, but applied only once.
-    pub fn command(&mut self, payload: Vec<u8>) -> u64 {
-        self.issue_command(Some(payload))
-    }
-
-    /// Like [`Replica::command`], but gets [`Output::Deposed`] if a higher token has passed this fence. Without a payload, it only shuts
-    /// out lower tokens, and gets no answer.
-    pub fn command_as(&mut self, fence: Fence, payload: Option<Vec<u8>>) -> u64 {
-        self.commands.fences.insert(self.commands.last + 1, fence);
-        self.issue_command(payload)
-    }
-
-    fn issue_command(&mut self, payload: Option<Vec<u8>>) -> u64 {
-        self.commands.last += 1;
-        self.commands.pending.push_back(payload);
-        if matches!(self.phase, Phase::Following(_)) {
-            self.send_command(self.commands.last);
-        }
-        self.commands.last
-    }
-
-    /// Returns the number of the first command that isn't committed yet. One before it that got no answer never will.
-    pub fn first_pending(&self) -> u64 {
-        self.commands.awaited()
-    }
-
-    /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
-    pub fn withdraw(&mut self, number: u64) -> bool {
-        let is_unsent = number > self.commands.sent;
-        if let Some(payload) = self.commands.get(number).filter(|_| is_unsent) {
-            *payload = None;
-        }
-        is_unsent
-    }
-
     /// The ring has broken: call this when its transitional configuration begins, or when events were missed. Messages are ignored
     /// until the next membership.
     pub fn on_break(&mut self) {
@@ -266,13 +213,12 @@ impl<S: State> Replica<S> {
             self.reads
                 .extend(following.barrier.into_iter().flat_map(|it| it.reads));
             // The latest change may not have reached the log.
-            self.voters
-                .clone_from(self.log.voters().unwrap_or(&self.config.voters));
+            self.voters = self.logged_voters();
         }
         self.leases.end();
         self.fetching.on_break();
         // They are resent in the next term.
-        self.commands.payloads.clear();
+        self.commands.drop_batch();
     }
 
     /// The group has these members. Call this after each change of the ring, even if they are the same, and after each change within
@@ -309,7 +255,7 @@ impl<S: State> Replica<S> {
     pub fn on_timeout(&mut self, now: Duration) {
         self.on_apply_timeout(now);
         self.on_term_timeout(now);
-        self.send_digests(now);
+        self.on_digest_timeout(now);
         self.remind_if_due(now);
         self.advance(now);
     }
@@ -319,25 +265,29 @@ impl<S: State> Replica<S> {
         if matches!(self.phase, Phase::Detached) || !self.members.contains(&from) {
             return;
         }
-        let followed = match &self.phase {
-            Phase::Following(following) => Some(following.term),
-            _ => None,
-        };
         match Message::from_bytes(message) {
-            Some(Message::Hello(hello)) => self.on_hello(now, from, hello),
+            Some(Message::Hello(hello)) => self.on_hello(now, from, *hello),
             Some(Message::Proposal(proposal)) => self.on_proposal(now, from, proposal),
-            Some(Message::Promised { term, is_witness }) => {
-                self.on_promised(now, from, term, is_witness);
-            }
+            Some(Message::Promised {
+                term,
+                disk,
+                is_witness,
+            }) => self.on_promised(now, (from, disk), term, is_witness),
+            Some(Message::Retired(disk)) if disk == self.disk => self.stop(Stop::Retired),
             Some(Message::Restart(id, reason)) => self.on_restart(now, id, reason),
             Some(Message::Commands(id, batch)) if id == self.log.history.id => {
                 self.fetching.commands_at = Some(now);
                 self.append(EntryKind::Commands(batch));
             }
-            Some(Message::During(term, message)) if followed == Some(term) => {
-                self.on_term_message(now, from, message);
-            }
-            Some(Message::During(term, TermMessage::Stored(_))) => self.on_other_term(from, term),
+            Some(Message::During(term, disk, message)) => match &mut self.phase {
+                Phase::Following(following) if following.term == term => {
+                    if following.note_disk(from, disk) {
+                        self.on_term_message(now, (from, disk), message);
+                    }
+                }
+                _ if matches!(message, TermMessage::Stored(_)) => self.on_other_term(from, term),
+                _ => {}
+            },
             Some(Message::Part {
                 to,
                 snapshot,
@@ -352,12 +302,19 @@ impl<S: State> Replica<S> {
         self.advance(now);
     }
 
-    fn on_term_message(&mut self, now: Duration, from: u32, message: TermMessage) {
+    fn on_term_message(
+        &mut self,
+        now: Duration,
+        (from, disk): (u32, DiskId),
+        message: TermMessage,
+    ) {
         let me = self.config.me;
         match message {
             TermMessage::Stored(index) => self.on_stored(from, index),
             TermMessage::Reminder => self.on_reminder(now),
-            TermMessage::Barrier { number, lease } => self.on_barrier(now, from, number, lease),
+            TermMessage::Barrier { number, lease } => {
+                self.on_barrier(now, (from, disk), number, lease)
+            }
             TermMessage::BarrierAck { node, number } if node == me => {
                 self.on_barrier_ack(now, from, number);
             }
@@ -412,12 +369,23 @@ impl<S: State> Replica<S> {
 
     /// Returns the index of the last entry in the log that is known to be committed.
     fn known_committed(&self) -> u64 {
-        self.applier.applied.max(self.log.committed)
+        self.applier.until.max(self.log.committed)
     }
 
     /// Returns true if the log may take more entries.
     fn has_room(&self) -> bool {
-        self.saves.bytes < self.config.buffer_bytes && !self.is_left_behind()
+        self.saves.bytes < self.config.buffer_bytes
+            && !self.is_left_behind()
+            && !self.waits_for_state()
+    }
+
+    /// Returns true if the program is so slow that the entries that wait for it have used up their share of the memory.
+    fn waits_for_state(&self) -> bool {
+        let applier = &self.applier;
+        let unapplied = self.log.bytes().saturating_sub(applier.applied_bytes);
+        unapplied > self.config.buffer_bytes * UNAPPLIED_BUFFERS
+            && applier.applied < applier.until
+            && applier.stall.is_none()
     }
 
     /// Returns true if the others have gone on for long while the state waits in front of a command. Only their snapshot helps then.
@@ -427,11 +395,8 @@ impl<S: State> Replica<S> {
         let Phase::Following(following) = &self.phase else {
             return false;
         };
-        let ahead = self
-            .voters
-            .iter()
-            .filter(|node| following.stored_by(**node) > self.log.last().index);
-        self.applier.stall.is_some() && is_long && ahead.count() > self.voters.len() / 2
+        let is_ahead = |node| following.stored_by(node) > self.log.last().index;
+        self.applier.stall.is_some() && is_long && following.is_majority(&self.voters, is_ahead)
     }
 
     /// Moves the tail to the log. What has to wait is bounded: committed entries can be fetched later.
@@ -447,9 +412,7 @@ impl<S: State> Replica<S> {
                 && let Some(entry) = self.tail.pop()
             {
                 self.save(Change::Append(entry));
-                if self.applier.applied > self.log.committed {
-                    self.save(Change::Committed(self.applier.applied));
-                }
+                self.save_committed();
             }
             // Sound logs have agreed on this term, so its beginning has all that was committed before.
             if self.log.trust != Trust::Sound && self.log.last().index >= first {
@@ -465,6 +428,13 @@ impl<S: State> Replica<S> {
         {}
     }
 
+    /// Stores how far the log is committed, if that is news.
+    fn save_committed(&mut self) {
+        if self.applier.until > self.log.committed {
+            self.save(Change::Committed(self.applier.until));
+        }
+    }
+
     /// Commits the entries that a majority and all lease holders have stored.
     fn commit(&mut self, now: Duration) {
         let Phase::Following(following) = &mut self.phase else {
@@ -472,84 +442,19 @@ impl<S: State> Replica<S> {
         };
         following.count(&self.voters, self.tail.end().index);
         let holders = self.leases.holders(now);
-        let index = holders.fold(following.majority, |index, node| {
-            index.min(following.stored_by(node))
+        let index = holders.fold(following.majority, |index, (node, disk)| {
+            index.min(following.stored_on(node, disk))
         });
         // An entry of an earlier term is committed only together with one of this term: a log without that one can't win the next vote.
         if index >= following.first {
             following.committed = following.committed.max(index);
         }
         let until = following.committed.min(self.log.last().index);
-        if following.is_matched && until > self.applier.applied {
-            self.apply(now, until);
+        if following.is_matched {
+            self.on_committed(until);
         }
         self.propose_voters();
         self.answer_reads(now);
-    }
-
-    /// Returns the replies of this process's commands that have been applied.
-    fn answer(&mut self) {
-        let (me, incarnation) = (self.config.me, self.commands.incarnation);
-        let sessions = &self.applier.sessions;
-        for number in
-            self.commands.awaited()..=sessions.last(me, incarnation).min(self.commands.last)
-        {
-            self.commands.pending.pop_front();
-            if self.commands.fences.remove(&number).is_some()
-                && sessions.is_refused(me, incarnation, number)
-            {
-                self.outputs.push_back(Output::Deposed(number));
-            }
-            if let Some(reply) = sessions.answer(me, incarnation, number).cloned() {
-                self.outputs.push_back(Output::Answer { number, reply });
-            }
-        }
-    }
-
-    /// Begins a new session.
-    fn forget_commands(&mut self) {
-        self.commands = Commands {
-            incarnation: self.random(),
-            ..Commands::default()
-        };
-    }
-
-    fn resend_commands(&mut self) {
-        for number in self.commands.awaited()..=self.commands.last {
-            self.send_command(number);
-        }
-    }
-
-    /// Adds a command to the next batch. It must follow the last one there.
-    fn send_command(&mut self, number: u64) {
-        let commands = &mut self.commands;
-        if commands.payloads.is_empty() {
-            commands.first = number;
-        }
-        if let Some(fence) = commands.fences.get(&number) {
-            batch::push_fence(&mut commands.payloads, fence);
-        }
-        let payload = &commands.pending[length(number - commands.awaited())];
-        batch::push(&mut commands.payloads, payload.as_deref());
-        commands.sent = commands.sent.max(number);
-        if commands.payloads.len() > MESSAGE_BYTES {
-            self.send_commands();
-        }
-    }
-
-    /// Sends the commands issued since the last message.
-    fn send_commands(&mut self) {
-        let commands = &mut self.commands;
-        if !commands.payloads.is_empty() {
-            let batch = Batch {
-                node: self.config.me,
-                incarnation: commands.incarnation,
-                first: commands.first,
-                awaited: commands.awaited().min(commands.first),
-                payloads: take(&mut commands.payloads).into(),
-            };
-            self.send(&Message::Commands(self.log.history.id, batch));
-        }
     }
 
     fn send(&mut self, message: &Message) {
@@ -558,7 +463,7 @@ impl<S: State> Replica<S> {
 
     fn send_in_term(&mut self, message: TermMessage) {
         if let Phase::Following(following) = &self.phase {
-            self.send(&Message::During(following.term, message));
+            self.send(&Message::During(following.term, self.disk, message));
         }
     }
 
@@ -567,6 +472,16 @@ impl<S: State> Replica<S> {
             Change::Append(entry) => entry.size(),
             _ => 0,
         };
+        match change {
+            Change::Promise(term) => assert!(term > self.log.promised, "a promise is taken back"),
+            Change::Truncate(index) => {
+                assert!(
+                    index >= self.known_committed(),
+                    "a committed entry is dropped"
+                );
+            }
+            _ => {}
+        }
         let record = Record(change);
         self.log.replay(record.clone());
         self.issue(record, bytes, None);

@@ -6,12 +6,12 @@ use core::time::Duration;
 use alloc::collections::BTreeSet;
 
 use super::{Phase, Replica};
-use crate::State;
 use crate::following::ReadBarrier;
 use crate::message::TermMessage;
 use crate::output::Output;
+use crate::voter::DiskId;
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Requests [`Output::Read`] with this number once the state has everything that is committed now.
     pub fn read(&mut self, now: Duration, number: u64) {
         if self.may_read(now) {
@@ -50,7 +50,7 @@ impl<S: State> Replica<S> {
         }
         self.barriers += 1;
         // While other members wait for this one's disk, a lease would only make them wait longer.
-        let lease = self.voters.contains(&self.config.me)
+        let lease = self.voters.has_vote(self.config.me, self.disk)
             && self.saves.done == self.saves.issued
             && self.log.last() == self.tail.end();
         let number = self.barriers;
@@ -65,7 +65,13 @@ impl<S: State> Replica<S> {
         self.send_in_term(TermMessage::Barrier { number, lease });
     }
 
-    pub(super) fn on_barrier(&mut self, now: Duration, from: u32, number: u64, lease: bool) {
+    pub(super) fn on_barrier(
+        &mut self,
+        now: Duration,
+        (from, disk): (u32, DiskId),
+        number: u64,
+        lease: bool,
+    ) {
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
@@ -78,7 +84,7 @@ impl<S: State> Replica<S> {
             return self.on_barrier_ack(now, from, number);
         }
         if lease {
-            self.leases.grant(now, from);
+            self.leases.grant(now, from, disk);
         }
         let node = from;
         self.send_in_term(TermMessage::BarrierAck { node, number });
@@ -98,15 +104,16 @@ impl<S: State> Replica<S> {
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
-        let is_answered = |barrier: &mut ReadBarrier| {
-            let acks = barrier.acks.intersection(&self.voters).count();
+        let is_answered = |barrier: &ReadBarrier| {
             let knows = barrier
                 .read_index
                 .is_some_and(|known| self.applier.applied >= known);
-            knows && !self.applier.is_void && acks > self.voters.len() / 2
+            let has_acked = |node| barrier.acks.contains(&node);
+            knows && !self.applier.is_void && following.is_majority(&self.voters, has_acked)
         };
-        if let Some(barrier) = following.barrier.take_if(is_answered) {
-            if barrier.lease && self.voters.contains(&self.config.me) {
+        let is_answered = following.barrier.as_ref().is_some_and(is_answered);
+        if let Some(barrier) = following.barrier.take_if(|_| is_answered) {
+            if barrier.lease && self.voters.has_vote(self.config.me, self.disk) {
                 self.leases.begin(barrier.sent);
             }
             self.outputs

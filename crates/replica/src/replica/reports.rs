@@ -10,7 +10,6 @@
 use core::time::Duration;
 
 use super::{Phase, Replica};
-use crate::State;
 use crate::following::Following;
 use crate::message::{Message, TermMessage};
 use crate::output::Output;
@@ -20,20 +19,22 @@ const PATIENCE: Duration = Duration::from_millis(200);
 /// Time after a reminder in which all reports also go through the ring.
 const ORDERED_TIME: Duration = Duration::from_secs(1);
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Handles the bytes of another member's [`Output::SendDirect`]. They may be late, repeated, or out of order.
     pub fn on_direct(&mut self, now: Duration, from: u32, message: &[u8]) {
-        let Some(Message::During(term, message)) = Message::from_bytes(message) else {
+        let Some(Message::During(term, disk, message)) = Message::from_bytes(message) else {
             return;
         };
         if from == self.config.me || !self.members.contains(&from) {
             return;
         }
-        match (&self.phase, message) {
+        match (&mut self.phase, message) {
             // All members must find the term established at the same point of the order.
             (Phase::Following(it), message) if it.term == term && it.is_established() => {
-                if matches!(message, TermMessage::Stored(_) | TermMessage::Digests(_)) {
-                    self.on_term_message(now, from, message);
+                if matches!(message, TermMessage::Stored(_) | TermMessage::Digests(_))
+                    && it.note_disk(from, disk)
+                {
+                    self.on_term_message(now, (from, disk), message);
                     self.advance(now);
                 }
             }
@@ -50,7 +51,7 @@ impl<S: State> Replica<S> {
 
     pub(super) fn send_direct(&mut self, message: TermMessage) {
         if let Phase::Following(following) = &self.phase {
-            let message = Message::During(following.term, message);
+            let message = Message::During(following.term, self.disk, message);
             self.outputs
                 .push_back(Output::SendDirect(message.to_bytes()));
         }

@@ -3,10 +3,10 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::{Phase, Replica};
+use crate::Failure;
 use crate::election::Obstacle;
 use crate::log::Trust;
 use crate::output::Culprit;
-use crate::{Failure, State};
 
 /// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct Status {
     pub obstacle: Option<Obstacle>,
     /// The nodes of which a majority must store a command.
     pub voters: BTreeSet<u32>,
+    /// True if this node is a voter, and its vote belongs to this log. A new disk has to catch up before it gets the vote.
+    pub has_vote: bool,
     /// The nodes that run a replica and are on this node's ring.
     pub members: BTreeSet<u32>,
     /// The voters that the next step waits for, while no majority has taken it.
@@ -44,23 +46,25 @@ pub struct Status {
     pub differences: BTreeMap<u32, Culprit>,
 }
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Returns why no term can begin. Unlike [`Replica::status`], this takes no time during a term.
     pub fn obstacle(&self) -> Option<Obstacle> {
-        self.election()?.needs_all(self.config.is_volatile).err()
+        self.election()?.mandate().err()
     }
 
     /// Returns its condition.
     pub fn status(&self) -> Status {
+        let voters = self.voters.nodes();
         let mut status = Status {
             serves: self.serves(),
             obstacle: self.obstacle(),
-            voters: self.voters.clone(),
+            has_vote: self.voters.has_vote(self.config.me, self.disk),
             members: self.members.clone(),
-            awaited: &self.voters - &self.members,
+            awaited: &voters - &self.members,
+            voters,
             applied: self.applier.applied,
             committed: self.applier.applied,
-            commands: self.applier.sessions.commands,
+            commands: self.applier.commands,
             lag: BTreeMap::new(),
             trust: self.log.trust,
             log_bytes: (self.log.bytes() + self.tail.bytes) as u64,
@@ -78,19 +82,19 @@ impl<S: State> Replica<S> {
             Phase::Following(following) => {
                 let end = self.tail.end().index;
                 let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
-                status.lag = self.voters.union(&self.members).map(lag).collect();
+                status.lag = status.voters.union(&self.members).map(lag).collect();
                 status.committed = status.committed.max(following.committed);
                 let is_awaited = |node: &&u32| {
                     following.majority < end && following.stored_by(**node) <= following.majority
                 };
-                status.awaited = self.voters.iter().filter(is_awaited).copied().collect();
+                status.awaited = status.voters.iter().filter(is_awaited).copied().collect();
                 if status.awaited.is_empty() && status.applied < status.committed {
                     status.awaited.insert(self.config.me);
                 }
             }
             Phase::Discovering(_) | Phase::Detached => {
                 if let Some(election) = self.election() {
-                    status.voters.clone_from(election.voters());
+                    status.voters = election.nodes();
                     status.awaited = election.awaited();
                 }
             }

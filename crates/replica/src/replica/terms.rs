@@ -8,12 +8,13 @@ use core::mem::replace;
 use core::time::Duration;
 
 use super::{Phase, Replica};
-use crate::State;
-use crate::election::{Ballot, Election, members_of};
+use crate::election::{Ballot, Election, Obstacle, members_of};
 use crate::following::Following;
+use crate::founding::{Consent, Creation};
 use crate::log::{Change, EntryKind, Term, Trust};
 use crate::message::{Hello, Message, Proposal, Reason};
-use crate::output::{Output, Stranger};
+use crate::output::{Output, Stop};
+use crate::voter::{DiskId, Voters};
 
 /// Time for the hellos of all members, after which those of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);
@@ -22,7 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const DOUBLINGS_MAX: u32 = 5;
 
 /// The exchange of hellos.
-#[derive(Debug)]
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Discovery {
     /// Until when the proposer waits for all members; `None` afterwards.
     grace: Option<Duration>,
@@ -33,7 +35,7 @@ pub(super) struct Discovery {
     sees_term: bool,
 }
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Starts to agree on a term with the present members.
     pub(super) fn discover(&mut self, now: Duration, forced: Option<BTreeSet<u32>>) {
         self.on_break();
@@ -49,11 +51,93 @@ impl<S: State> Replica<S> {
             promised: self.log.promised,
             last: self.log.last(),
             trust: self.log.trust,
+            disk: self.disk,
+            generation: self.log.generation,
             voters: self.voters.clone(),
+            are_nodes_committed: self.committed_voters.nodes() == self.voters.nodes(),
+            consent: self.config.consent,
             version: self.config.version,
             commands: self.config.commands,
         };
-        self.send(&Message::Hello(hello));
+        self.send(&Message::Hello(Box::new(hello)));
+    }
+
+    /// Changes whether this member takes part in a first start. Returns true if that is news.
+    pub fn set_consent(&mut self, now: Duration, consent: Consent) -> bool {
+        let is_news = replace(&mut self.config.consent, consent) != consent;
+        if is_news {
+            self.repeat_first_hello(now);
+        }
+        is_news
+    }
+
+    /// Tells the members of new settings, if these matter for a first start that is still ahead.
+    pub(super) fn repeat_first_hello(&mut self, now: Duration) {
+        if self.log.is_empty() && matches!(self.phase, Phase::Discovering(_)) {
+            self.discover(now, None);
+        }
+    }
+
+    /// Returns the creation that the caller should record, in place of the record that it has passed to [`Replica::set_creation`].
+    /// Only one member returns a creation.
+    ///
+    /// A record is only replaced if all voters are present, and none has a log: an operator has then deleted the replica.
+    pub fn proposed_creation(&self) -> Option<Creation> {
+        if let Phase::Following(following) = &self.phase {
+            // An operator has forced the first start. Without a record, a majority of empty logs could create the replica again.
+            let is_unrecorded = self.config.needs_creation && self.config.creation.is_none();
+            let is_due = is_unrecorded && following.proposer == self.config.me && self.serves();
+            return is_due.then(|| Creation {
+                history: self.log.history.id,
+                voters: self.voters.clone(),
+            });
+        }
+        // Any member may have a log.
+        let has_all = self.hellos.len() == self.members.len();
+        let election = self.election().filter(|it| it.proposer == self.config.me)?;
+        if !has_all || election.mandate() != Err(Obstacle::NotCreated) {
+            return None;
+        }
+        Some(Creation {
+            history: self.random,
+            voters: election.founders().ok()?,
+        })
+    }
+
+    /// Passes the agreed record of the replica's creation; see [`Config::with_recorded_creation`](crate::Config::with_recorded_creation).
+    pub fn set_creation(&mut self, now: Duration, creation: Creation) {
+        if self.config.creation.as_ref() != Some(&creation) {
+            self.config.creation = Some(creation);
+            self.note_progress(now);
+            self.propose_term(now);
+        }
+    }
+
+    /// Returns the history in the record that [`Replica::set_creation`] has passed.
+    pub fn recorded_history(&self) -> Option<u64> {
+        self.config.creation.as_ref().map(|it| it.history)
+    }
+
+    /// Returns the members, without those whose logs are from another first start.
+    pub fn related_members(&self) -> BTreeSet<u32> {
+        let mut members = self.members.clone();
+        members.retain(|node| {
+            self.hellos
+                .get(node)
+                .is_none_or(|it| !self.is_unrelated(it))
+        });
+        members
+    }
+
+    fn is_unrelated(&self, hello: &Hello) -> bool {
+        let ids = hello.id().zip(self.history_id());
+        ids.is_some_and(|(other, own)| other != own)
+    }
+
+    /// Returns the latest voters in the log, or else the first voters.
+    pub(super) fn logged_voters(&self) -> Voters {
+        let first = || Voters::first(self.config.voters.iter().map(|node| (*node, None)));
+        self.log.voters().map_or_else(first, Voters::clone)
     }
 
     pub(super) fn note_progress(&mut self, now: Duration) {
@@ -61,7 +145,7 @@ impl<S: State> Replica<S> {
     }
 
     /// Returns the id of the history that this member has, or is about to get.
-    fn history_id(&self) -> Option<u64> {
+    pub(super) fn history_id(&self) -> Option<u64> {
         match &self.phase {
             Phase::Following(_) => Some(self.log.history.id),
             _ => (!self.log.is_empty()).then_some(self.log.history.id),
@@ -72,20 +156,37 @@ impl<S: State> Replica<S> {
         let Phase::Discovering(discovery) = &self.phase else {
             return None;
         };
-        Election::new(&self.hellos, self.history_id(), discovery.forced.as_ref())
+        Election::new(
+            &self.hellos,
+            self.history_id(),
+            discovery.forced.as_ref(),
+            &self.config,
+        )
     }
 
     pub(super) fn on_hello(&mut self, now: Duration, from: u32, hello: Hello) {
         // A member gives up its lease before it sends a hello.
-        self.leases.revoke(from);
-        let is_related = hello.id().is_some() && hello.id() == self.history_id();
-        if is_related
-            && hello.history.forced > self.log.history.forced
-            && !hello.voters.contains(&self.config.me)
-        {
-            return self.stop(Stranger::ShutOut);
+        self.leases.revoke(from, hello.disk);
+        if self.is_unrelated(&hello) {
+            self.outputs.push_back(Output::Unrelated(from));
+        } else if hello.id().is_some() && self.history_id().is_some() {
+            let has_voted = self.log.generation.is_some();
+            if hello.history.forced > self.log.history.forced
+                && has_voted
+                && !hello.voters.has_vote(self.config.me, self.disk)
+            {
+                return self.stop(Stop::ShutOut);
+            }
+            // A retired disk is told at once, as no term may begin while it stands in the place of its successor.
+            let voters = &self.committed_voters;
+            if voters.has_retired(from, hello.disk, hello.generation) {
+                self.send(&Message::Retired(hello.disk));
+            }
         }
-        self.hellos.insert(from, hello);
+        if self.hellos.insert(from, hello).is_some() && self.log.is_empty() {
+            // The member has changed its settings for the first start. The time for a proposal begins now.
+            self.note_progress(now);
+        }
         self.propose_term(now);
         self.send_promise(now);
     }
@@ -102,9 +203,9 @@ impl<S: State> Replica<S> {
         }
     }
 
-    fn stop(&mut self, why: Stranger) {
+    pub(super) fn stop(&mut self, why: Stop) {
         self.on_break();
-        self.outputs.push_back(Output::Stranger(why));
+        self.outputs.push_back(Output::Stop(why));
     }
 
     /// Proposes a term if this member has the most complete log.
@@ -123,8 +224,8 @@ impl<S: State> Replica<S> {
         if has_proposed || !has_all && (!may_hurry || election.founds()) {
             return;
         }
-        if let Ok(needs_all) = election.needs_all(self.config.is_volatile) {
-            let proposal = election.proposal(needs_all, self.log.promised, nonce);
+        if let Ok(mandate) = election.mandate() {
+            let proposal = election.proposal(mandate, self.log.promised, nonce);
             // This member's hello may be from before its last term.
             if proposal.last != self.log.last() {
                 return;
@@ -169,25 +270,14 @@ impl<S: State> Replica<S> {
         self.phase = Phase::Voting(Box::new(ballot));
     }
 
-    /// Returns false for the proposal of another history. Of two histories, the one with fewer members stops.
-    fn is_for_this_member(&mut self, proposal: &Proposal) -> bool {
+    /// Returns false for the proposal of another history. A member with an empty log joins the history that has the most members.
+    fn is_for_this_member(&self, proposal: &Proposal) -> bool {
         let (id, count) = (proposal.history.id, |id| members_of(&self.hellos, id));
         let Some(own) = self.history_id() else {
             let mut ids = self.hellos.values().filter_map(Hello::id);
             return ids.all(|other| count(other) <= count(id));
         };
-        if own == id {
-            return proposal.history.forced >= self.log.history.forced || self.log.is_empty();
-        }
-        if self.log.is_empty() {
-            return false;
-        }
-        // Members that haven't answered yet may be on this side.
-        let ours = count(own) + self.members.len().saturating_sub(self.hellos.len());
-        if (count(id), proposal.voters.len(), id) > (ours, self.voters.len(), own) {
-            self.stop(Stranger::Unrelated);
-        }
-        false
+        own == id && (proposal.history.forced >= self.log.history.forced || self.log.is_empty())
     }
 
     /// Sends this member's promise once it is stored, and no other node holds a lease from it: that node might miss the new term.
@@ -201,16 +291,25 @@ impl<S: State> Replica<S> {
             .take_if(|id| *id <= self.saves.done && !is_leased)
             .is_some()
         {
-            let Proposal { history, term, .. } = ballot.proposal;
-            let is_witness = self.log.trust == Trust::Sound && self.log.history == history;
-            self.send(&Message::Promised { term, is_witness });
+            let promised = Message::Promised {
+                term: ballot.proposal.term,
+                disk: self.disk,
+                is_witness: self.log.trust != Trust::Damaged,
+            };
+            self.send(&promised);
         }
     }
 
-    pub(super) fn on_promised(&mut self, now: Duration, from: u32, term: Term, is_witness: bool) {
+    pub(super) fn on_promised(
+        &mut self,
+        now: Duration,
+        (from, disk): (u32, DiskId),
+        term: Term,
+        is_witness: bool,
+    ) {
         if let Phase::Voting(ballot) = &mut self.phase
             && ballot.proposal.term == term
-            && ballot.on_promised(from, is_witness)
+            && ballot.on_promised(from, disk, is_witness)
             && let Phase::Voting(ballot) = replace(&mut self.phase, Phase::Detached)
         {
             if self.log.promised > term {
@@ -248,7 +347,12 @@ impl<S: State> Replica<S> {
         if applied > last || applied.index > last.index {
             self.diverge();
         }
+        if self.log.base.is_some() && (last.index == 0 || self.log.is_empty()) {
+            // This first state may be from an attempt at the first start that has failed.
+            self.drop_log();
+        }
         let mut following = Following::new(term, last.index + 1, proposer);
+        following.note_disk(self.config.me, self.disk);
         // The first state is the proposer's.
         following.is_matched =
             self.log.contains(last) || last.index == 0 && proposer == self.config.me;
@@ -261,7 +365,7 @@ impl<S: State> Replica<S> {
         self.note_progress(now);
         self.append(EntryKind::Voters(voters));
         self.on_reminder(now);
-        self.resend_commands();
+        self.resume_commands();
     }
 
     pub(super) fn on_restart(&mut self, now: Duration, id: Option<u64>, reason: Reason) {
@@ -289,10 +393,10 @@ impl<S: State> Replica<S> {
     /// Lets these members go on as the only voters, from the most complete log among the present members. [`Output::Voters`] reports
     /// success. Does nothing while a majority follows a term.
     ///
-    /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut out](Stranger::ShutOut).
+    /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut out](Stop::ShutOut).
     pub fn force(&mut self, voters: BTreeSet<u32>) {
         if !voters.is_empty() {
-            self.reported_voters.clear();
+            self.are_voters_reported = false;
             self.send(&Message::Restart(self.history_id(), Reason::Force(voters)));
         }
     }

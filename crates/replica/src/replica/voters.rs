@@ -1,15 +1,19 @@
 //! Changes of the voters: one at a time, so that each majority before a change shares a voter with each one after it.
+//!
+//! A member whose node is a voter, but whose disk doesn't have the vote, proposes the two changes that give it the vote. It does so by
+//! itself, once it has caught up.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use super::{Phase, Replica};
-use crate::State;
+use crate::following::Following;
 use crate::log::EntryKind;
 use crate::message::TermMessage;
-use crate::output::Output;
+use crate::output::{Output, Stop};
+use crate::voter::{Identity, Voter, Voters};
 
-impl<S: State> Replica<S> {
+impl Replica {
     /// Adds or removes a voter: [`Output::Voters`] reports when the change is committed. It waits while too few of the new voters have
     /// caught up. The log decides between conflicting changes.
     pub fn change_voter(&mut self, node: u32, votes: bool) {
@@ -26,9 +30,10 @@ impl<S: State> Replica<S> {
     /// [`Output::Voters`].
     pub fn follow_voters(&mut self, wanted: Option<&BTreeSet<u32>>) {
         let changes = |wanted: &BTreeSet<u32>| {
-            let differing = wanted.symmetric_difference(&self.voters);
+            let differing = wanted ^ &self.voters.nodes();
             differing
-                .map(|node| (*node, wanted.contains(node)))
+                .into_iter()
+                .map(|node| (node, wanted.contains(&node)))
                 .collect()
         };
         self.requested_changes = wanted.map(changes).unwrap_or_default();
@@ -41,64 +46,123 @@ impl<S: State> Replica<S> {
             return;
         }
         self.config.voters.clone_from(voters);
-        if self.log.voters().is_none()
-            && matches!(self.phase, Phase::Detached | Phase::Discovering(_))
-        {
-            self.voters.clone_from(voters);
-            if matches!(self.phase, Phase::Discovering(_)) {
-                self.discover(now, None);
-            }
+        if matches!(self.phase, Phase::Detached | Phase::Discovering(_)) {
+            self.voters = self.logged_voters();
+            self.repeat_first_hello(now);
         }
     }
 
     /// Returns the latest voters, which may not be committed yet.
-    pub fn voters(&self) -> &BTreeSet<u32> {
+    pub fn voters(&self) -> &Voters {
         &self.voters
+    }
+
+    /// Returns the latest voters that are known to be committed; none before the first term.
+    pub fn committed_voters(&self) -> &Voters {
+        &self.committed_voters
+    }
+
+    /// Returns what the log is.
+    pub fn identity(&self) -> Identity {
+        Identity {
+            history: self.history(),
+            disk: Some(self.disk),
+            generation: self.log.generation,
+            voters: self.committed_voters.clone(),
+        }
+    }
+
+    /// Returns the random number that all logs of this replica share; `None` while this log is empty.
+    pub fn history(&self) -> Option<u64> {
+        (!self.log.is_empty()).then_some(self.log.history.id)
     }
 
     /// Reports the last change once it is committed, and proposes the next.
     pub(super) fn propose_voters(&mut self) {
-        let Phase::Following(following) = &mut self.phase else {
+        let Phase::Following(following) = &self.phase else {
             return;
         };
-        let after = following.voters_index;
+        let (after, proposed) = (following.voters_index, following.proposed);
         if following.committed < after {
             return;
         }
         let open = self.requested_changes.len();
         self.requested_changes
-            .retain(|node, votes| self.voters.contains(node) != *votes);
-        if self.reported_voters != self.voters || self.requested_changes.len() < open {
-            self.reported_voters.clone_from(&self.voters);
+            .retain(|node, votes| self.voters.contains(*node) != *votes);
+        if self.committed_voters != self.voters
+            || !self.are_voters_reported
+            || self.requested_changes.len() < open
+        {
+            self.committed_voters.clone_from(&self.voters);
+            self.are_voters_reported = true;
+            let (me, generation) = (self.config.me, self.log.generation);
+            if self.voters.has_retired(me, self.disk, generation) {
+                return self.stop(Stop::Retired);
+            }
+            // After a restart, this member must still know which disks are retired, and whether it is one of two voters.
+            self.save_committed();
             self.outputs.push_back(Output::Voters(self.voters.clone()));
         }
-        if following.proposed == after {
-            return;
-        }
-        let is_ready = |node: &u32| following.stored_by(*node) >= following.first;
-        let possible = self.requested_changes.iter().find_map(|(node, votes)| {
-            let voters = &self.voters ^ &BTreeSet::from([*node]);
-            let ready = voters.iter().filter(|node| is_ready(node)).count();
-            (ready > voters.len() / 2 && (!votes || is_ready(node))).then_some(voters)
-        });
-        if let Some(voters) = possible {
-            following.proposed = after;
+        if let Phase::Following(following) = &self.phase
+            && proposed != after
+            && let Some(voters) = self.next_voters(following)
+        {
+            assert!(self.voters.may_become(&voters), "majorities don't overlap");
             self.send_in_term(TermMessage::Voters { after, voters });
+            if let Phase::Following(following) = &mut self.phase {
+                following.proposed = after;
+            }
         }
     }
 
+    /// Returns the next change that this member wants, and that a majority of the new voters is ready to store.
+    fn next_voters(&self, following: &Following) -> Option<Voters> {
+        let is_ready = |node| following.stored_by(node) >= following.first;
+        let generation = self.log.history.generation_after(following.voters_index);
+        let with_disk = |node, disk| self.voters.with(node, Some(Voter { disk, generation }));
+        let me = self.config.me;
+        let own = self.voters.get(me).filter(|_| is_ready(me));
+        let own = own.and_then(|voter| match voter.disk {
+            Some(disk) if disk == self.disk => None,
+            Some(_) => Some(with_disk(me, None)),
+            None => Some(with_disk(me, Some(self.disk))),
+        });
+        let requested = self.requested_changes.iter().filter_map(|(&node, &votes)| {
+            if !votes {
+                return Some(self.voters.with(node, None));
+            }
+            if !is_ready(node) {
+                return None;
+            }
+            // One of two voters may go on alone if the other is wiped. So both must store that there are three now, which they have
+            // to while the third has no disk. The third then takes its vote itself. No disk is retired, even if it has voted before.
+            let without_disk = Voter {
+                disk: None,
+                generation: 0,
+            };
+            Some(match self.voters.len() {
+                2 => self.voters.with(node, Some(without_disk)),
+                _ => with_disk(node, following.disk_of(node)),
+            })
+        });
+        own.into_iter()
+            .chain(requested)
+            .find(|voters| following.is_majority(voters, is_ready))
+    }
+
     /// Applies a change of voters unless another one came first.
-    pub(super) fn on_voters(&mut self, after: u64, voters: BTreeSet<u32>) {
+    pub(super) fn on_voters(&mut self, after: u64, voters: Voters) {
         if let Phase::Following(following) = &mut self.phase
             && after == following.voters_index
-            && !voters.is_empty()
+            && self.voters.may_become(&voters)
         {
             following.voters_index = self.tail.end().index + 1;
             self.voters.clone_from(&voters);
-            if !voters.contains(&self.config.me) {
+            if !voters.has_vote(self.config.me, self.disk) {
                 self.leases.end();
             }
             self.append(EntryKind::Voters(voters));
+            self.resume_commands();
         }
     }
 }

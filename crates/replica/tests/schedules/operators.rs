@@ -1,6 +1,6 @@
 //! What operators do, and damage that no log shows.
 
-use ringwright_replica::{Obstacle, Stranger};
+use ringwright_replica::{Obstacle, Stop};
 
 use crate::world::{Disk, World};
 
@@ -16,7 +16,7 @@ fn obstacle(world: &World, at: usize) -> Option<Obstacle> {
 }
 
 #[test]
-fn a_disk_of_another_installation_stops_only_its_own_replica() {
+fn a_disk_of_another_installation_is_ignored() {
     for seed in 0..60 {
         let (mut world, mut earlier) = (running(seed), running(seed + 100));
         for _ in 0..seed % 5 {
@@ -26,9 +26,28 @@ fn a_disk_of_another_installation_stops_only_its_own_replica() {
         world.crash(at);
         (world.hosts[at].disk, world.is_lossy) = (earlier.hosts[at].disk.clone(), true);
         world.connect(0..3);
-        assert_eq!(world.hosts[at].stranger, Some(Stranger::Unrelated));
+        assert!(matches!(obstacle(&world, at), Some(Obstacle::Unrelated(_))));
         assert!(world.commits((at + 1) % 3));
         assert_eq!(world.list_of((at + 2) % 3).unwrap()[..3], world.list);
+    }
+}
+
+#[test]
+fn a_replaced_disk_that_returns_has_no_vote() {
+    for seed in 0..60 {
+        let mut world = running(seed);
+        world.crash(2);
+        let old = std::mem::take(&mut world.hosts[2].disk);
+        world.connect(0..3);
+        world.connect([0, 2]);
+        assert!(world.commits(0), "the new disk votes");
+        // Host 1 has missed that command, and so has the old disk.
+        world.crash(2);
+        world.hosts[2].disk = old;
+        world.connect([1, 2]);
+        assert_eq!(world.hosts[2].stop, Some(Stop::Retired));
+        world.connect([1]);
+        assert!(!world.commits(1));
     }
 }
 
@@ -46,8 +65,8 @@ fn after_a_majority_is_gone_an_operator_decides_and_shuts_it_out() {
         let list = world.list_of(0).cloned();
         world.connect(0..3);
         assert_eq!(
-            [1, 2].map(|at| world.hosts[at].stranger),
-            [Some(Stranger::ShutOut); 2]
+            [1, 2].map(|at| world.hosts[at].stop),
+            [Some(Stop::ShutOut); 2]
         );
         // With an empty disk it may join again.
         world.hosts[1].disk = Disk::default();

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ringwright_replica::{
-    Config, Failure, File, Log, Output, Record, Replica, State, Stranger, Trust,
+    Answer, Config, Failure, File, Log, Output, Record, Replica, State, Stop, Trust,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -88,7 +88,13 @@ impl Disk {
 
 #[derive(Default)]
 pub(crate) struct Host {
-    pub(crate) replica: Option<Replica<List>>,
+    pub(crate) replica: Option<Replica>,
+    /// The state.
+    list: List,
+    /// The outputs that wait for the state, in their order.
+    work: VecDeque<Output>,
+    /// True from a command's panic, which has left the state half changed, until a snapshot replaces the state.
+    has_panicked: bool,
     pub(crate) disk: Disk,
     unsaved: VecDeque<(u64, Record)>,
     /// Work on snapshots, which ends in any order; with the list at the beginning of a compaction.
@@ -111,7 +117,7 @@ pub(crate) struct Host {
     pub(crate) hangs: bool,
     pub(crate) is_full: bool,
     /// Why its replica has ended.
-    pub(crate) stranger: Option<Stranger>,
+    pub(crate) stop: Option<Stop>,
 }
 
 #[derive(Default)]
@@ -185,9 +191,9 @@ impl World {
         let saved = log
             .snapshot()
             .map(|(file, _)| &host.disk.files[&file.unwrap()]);
-        let list = saved.map(|saved| List::load(saved)).unwrap_or_default();
-        host.replica = Some(Replica::new(config, log, list, now));
-        (host.compared, host.stranger) = (0, None);
+        host.list = saved.map(|saved| List::load(saved)).unwrap_or_default();
+        host.replica = Some(Replica::new(config, log, now));
+        (host.compared, host.stop) = (0, None);
     }
 
     /// Kills the process, which loses what it has not stored.
@@ -196,7 +202,7 @@ impl World {
         *host = Host {
             disk: std::mem::take(&mut host.disk),
             millisecond: host.millisecond,
-            stranger: host.stranger,
+            stop: host.stop,
             ..Host::default()
         };
     }
@@ -235,7 +241,8 @@ impl World {
             host.reads.insert(self.requests, self.known);
             replica.read(now, self.requests);
             self.handle_outputs(at);
-            self.from_leases += usize::from(!self.hosts[at].reads.contains_key(&self.requests));
+            let is_granted = |it: &Output| *it == Output::Read(self.requests);
+            self.from_leases += usize::from(self.hosts[at].work.iter().any(is_granted));
         }
     }
 
@@ -251,15 +258,24 @@ impl World {
         let Some(replica) = &host.replica else {
             return;
         };
+        replica.check();
+        let is_loaded = |file: &File| {
+            host.work
+                .iter()
+                .any(|it| matches!(it, Output::Load { file: wanted, .. } if wanted == file))
+        };
         host.disk
             .files
-            .retain(|file, _| replica.files().any(|it| it == *file));
-        let Some(List(own)) = replica
-            .state()
-            .filter(|_| !self.is_lossy && host.stranger.is_none())
-        else {
+            .retain(|file, _| is_loaded(file) || replica.files().any(|it| it == *file));
+    }
+
+    /// Compares a host's state with those of the others.
+    fn compare(&mut self, at: usize) {
+        let host = &mut self.hosts[at];
+        let own = &host.list.0;
+        if self.is_lossy || host.has_panicked {
             return;
-        };
+        }
         let both = own.len().min(self.list.len());
         let new = host.compared.min(both)..both;
         assert_eq!(own[new.clone()], self.list[new], "host {at}'s list differs");
@@ -269,7 +285,6 @@ impl World {
 
     fn handle(&mut self, at: usize, output: Output) {
         let host = &mut self.hosts[at];
-        let list = host.replica.as_ref().and_then(Replica::state);
         match output {
             Output::Send(message) => host.outbox.push_back(message),
             Output::SendDirect(message) => {
@@ -280,31 +295,30 @@ impl World {
                 }
             }
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
-            Output::Compact(_) => host.jobs.push((output, list.cloned())),
+            Output::Apply(_) | Output::Compact(_) | Output::Load { .. } | Output::Read(_) => {
+                host.work.push_back(output)
+            }
             Output::ReadPart(ref part) => {
                 let saved = host.disk.files[&part.file].clone();
                 host.jobs.push((output, Some(List::load(&saved))));
             }
-            Output::Load { file, .. } => host
-                .jobs
-                .push((output, host.disk.files.get(&file).map(|it| List::load(it)))),
             Output::WritePart { .. } => host.jobs.push((output, None)),
-            Output::Voters(voters) => _ = self.voters.insert(voters),
+            Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
             Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
             Output::Differs { .. } => assert!(self.is_lossy, "{output:?}"),
-            Output::Deposed(_) => unreachable!("no command has a fence"),
+            Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
-                host.commands.clear();
                 self.divergences += 1;
             }
-            Output::Stranger(why) => {
-                host.stranger = Some(why);
+            Output::Stop(why) => {
+                host.stop = Some(why);
                 self.crash(at);
             }
-            Output::Answer { number, reply } => {
+            Output::Answer { number, answer } => {
                 let before = host.commands.remove(&number).unwrap();
-                if let Some(reply) = reply {
+                assert!(self.is_lossy || matches!(answer, Answer::Reply(_) | Answer::Panicked));
+                if let Answer::Reply(reply) = answer {
                     let place =
                         usize::try_from(u64::from_le_bytes(reply.try_into().unwrap())).unwrap();
                     assert!(
@@ -315,8 +329,29 @@ impl World {
                     self.answered += 1;
                 }
             }
+        }
+    }
+
+    /// Lets a host's state do the next piece of its work.
+    fn work(&mut self, at: usize) {
+        let (now, host) = (self.clock(at), &mut self.hosts[at]);
+        let replica = host.replica.as_mut().unwrap();
+        match host.work.pop_front().unwrap() {
+            Output::Apply(batch) => {
+                let applied = batch.run(&mut host.list);
+                host.has_panicked |= host.list.0.last() == Some(&POISON);
+                replica.on_applied(now, applied);
+                self.compare(at);
+            }
+            Output::Load { file, .. } => {
+                host.list = List::load(&host.disk.files[&file]);
+                (host.compared, host.has_panicked, self.loads) = (0, false, self.loads + 1);
+                replica.on_loaded(now, true);
+                self.compare(at);
+            }
+            Output::Read(number) if host.has_panicked => replica.read(now, number),
             Output::Read(number) => {
-                let (len, before) = (list.unwrap().0.len(), host.reads.remove(&number).unwrap());
+                let (len, before) = (host.list.0.len(), host.reads.remove(&number).unwrap());
                 assert!(
                     len >= before || self.is_lossy,
                     "{len} read, although {before} were known"
@@ -324,6 +359,7 @@ impl World {
                 self.known = self.known.max(len);
                 self.answered += 1;
             }
+            output => host.jobs.push((output, Some(host.list.clone()))),
         }
     }
 
@@ -348,11 +384,6 @@ impl World {
                 };
                 files.insert(file, saved);
                 replica.on_compacted::<()>(now, Ok(Some(file)));
-            }
-            (Output::Load { .. }, Some(list)) => {
-                *replica.state_mut() = list;
-                replica.on_loaded(now, true);
-                (host.compared, self.loads) = (0, self.loads + 1);
             }
             (Output::ReadPart(part), Some(list)) => {
                 let bytes =
@@ -403,6 +434,8 @@ impl World {
         } else if chosen < host.direct.len() {
             let (from, message) = host.direct.swap_remove(chosen);
             replica.on_direct(now, from, &message);
+        } else if !host.work.is_empty() && (kind == 4 || !has_event && kind == 3) {
+            self.work(at);
         } else if may_save && (kind == 0 || !has_event && kind < 3) {
             let count = 1 + usize::from(kind == 0) * (host.unsaved.len() - 1);
             for (id, record) in host.unsaved.drain(..count) {
@@ -427,6 +460,7 @@ impl World {
                 || may_save
                 || !host.outbox.is_empty()
                 || !host.direct.is_empty()
+                || !host.work.is_empty()
                 || !host.jobs.is_empty();
         }
         self.handle_outputs(at);
@@ -465,7 +499,8 @@ impl World {
     }
 
     pub(crate) fn list_of(&self, at: usize) -> Option<&Vec<u64>> {
-        Some(&self.hosts[at].replica.as_ref()?.state()?.0)
+        let host = &self.hosts[at];
+        host.replica.as_ref()?.has_state().then_some(&host.list.0)
     }
 
     pub(crate) fn describe(&self) -> String {

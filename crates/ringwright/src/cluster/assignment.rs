@@ -3,17 +3,20 @@
 use std::collections::BTreeMap;
 use std::future::IntoFuture;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_cluster::{ITEMS_MAX, Offer, Owner, Piece};
 use serde::Serialize;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::candidacy::Candidacy;
 use super::error::ClusterError;
 use super::leadership::group;
-use super::task::Published;
+use super::publisher::Published;
 use super::term::Term;
 use crate::Node;
+use crate::error::Refusal;
 
 /// The longest item, in bytes.
 const KEY_MAX: usize = 255;
@@ -51,9 +54,11 @@ impl Node {
     ///
     /// Nodes compare items by their encoding, so all must use the same type. Another call with this name replaces the offer.
     ///
+    /// Cancel safe: if the future is dropped, it has made no offer, and replaced none.
+    ///
     /// # Errors
-    /// When awaited: [`ClusterError::Refused`] for more than 1024 items, one that is there twice, or one of more than 255 bytes;
-    /// [`ClusterError::Ended`] if the node has ended.
+    /// When awaited: [`Refusal::TooManyItems`] for more than 1024, [`Refusal::DuplicateItem`], [`Refusal::ItemTooLong`] for more than 255
+    /// bytes, [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
     pub fn assign<T: Serialize>(
         &self,
         name: &str,
@@ -111,9 +116,8 @@ impl<T: Serialize> Assigning<T> {
 
     async fn start(self) -> Result<Assignment<T>, ClusterError> {
         let group = group("assignment", &self.name)?;
-        let refused = |why: &str| Err(ClusterError::Refused(format!("{group}: {why}")));
         if self.items.len() > ITEMS_MAX {
-            return refused("at most 1024 items are possible");
+            return Err(Refusal::TooManyItems.into());
         }
         let (mut items, mut pieces) = (BTreeMap::new(), Vec::new());
         for (item, piece) in self.items {
@@ -121,21 +125,18 @@ impl<T: Serialize> Assigning<T> {
                 .ok()
                 .filter(|it| it.len() <= KEY_MAX)
             else {
-                return refused("an item can't be encoded in 255 bytes");
+                return Err(Refusal::ItemTooLong.into());
             };
             if items.insert(key.clone(), item).is_some() {
-                return refused("an item is there twice");
+                return Err(Refusal::DuplicateItem.into());
             }
             pieces.push(Piece { key, ..piece });
         }
         let (cluster, capacity) = (self.node.cluster().await?, self.capacity);
-        cluster
-            .offer(&group, Some((Offer { pieces, capacity }, self.grace)))
-            .await?;
+        let candidacy = cluster.offer(&self.node, group, Offer { pieces, capacity }, self.grace)?;
         let published = cluster.published.clone();
         Ok(Assignment {
-            node: self.node,
-            group,
+            candidacy,
             items,
             published,
             last: 0,
@@ -152,11 +153,15 @@ impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
     }
 }
 
-/// This node's share of some items; see [`Node::assign`]. Dropping this doesn't end the offer: only [`Assignment::resign`] or leaving does.
+/// This node's share of some items; see [`Node::assign`].
+///
+/// The offer ends when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The handles are the
+/// clones of this value, the results of other calls of `assign` with the same name, and their [`Term`]s.
 #[derive(Clone, Debug)]
+#[must_use = "the offer ends when this is dropped"]
 pub struct Assignment<T> {
-    node: Node,
-    group: String,
+    /// Keeps the offer in place.
+    candidacy: Arc<Candidacy>,
     items: BTreeMap<Vec<u8>, T>,
     published: Published,
     /// The last token that [`Assignment::next`] has returned.
@@ -169,10 +174,12 @@ impl<T: Clone> Assignment<T> {
         let holdings = self.published.holdings.borrow();
         let own = holdings
             .range(token + 1..)
-            .filter(|(_, it)| it.group == self.group);
-        own.filter_map(|(_, it)| Some((self.items.get(&it.key)?.clone(), it.term()?)))
-            .take(count)
-            .collect()
+            .filter(|(_, it)| it.group == self.candidacy.group);
+        own.filter_map(|(_, it)| {
+            Some((self.items.get(&it.key)?.clone(), it.term(&self.candidacy)?))
+        })
+        .take(count)
+        .collect()
     }
 
     /// Waits for the next item that this node gets. An item that comes back has a new term. Cancel safe.
@@ -185,7 +192,8 @@ impl<T: Clone> Assignment<T> {
                 self.last = term.token();
                 return Ok((item, term));
             }
-            self.node
+            self.candidacy
+                .node
                 .cluster()
                 .await?
                 .changed(&mut self.published.holdings)
@@ -210,14 +218,21 @@ impl<T: Clone> Assignment<T> {
             .registry
             .borrow()
             .as_ref()?
-            .owner(&self.group, &key)
+            .owner(&self.candidacy.group, &key)
     }
 
     /// Withdraws the offer, and ends this node's terms at once: stop their work first. The other nodes take the items.
     ///
+    /// Once the future was polled, the offer ends even if the future is dropped.
+    ///
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.node.cluster().await?.offer(&self.group, None).await
+        self.candidacy
+            .node
+            .cluster()
+            .await?
+            .resign(&self.candidacy)
+            .await
     }
 }

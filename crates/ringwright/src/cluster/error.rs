@@ -1,51 +1,78 @@
 //! Errors of calls about peers, leaders and shards.
 
-use crate::Refused;
-use crate::replica::{ApplyError, OpenError, Waiting};
+use ringwright_cluster as registry;
 
-/// Why a call about peers, leaders or shards has failed.
+use crate::Refused;
+use crate::error::{Effect, Refusal, Stopped, Waiting};
+use crate::replica::{ApplyError, OpenError};
+
+/// Why a call about peers, leaders or shards has failed. [`ClusterError::effect`] says whether it has changed anything.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
-    /// The call can't work, for this reason. Nothing was changed.
+    /// The call can't work. Nothing was changed.
     #[error("{0}")]
-    Refused(String),
-    /// No majority of the voters serves. Nothing was changed.
-    #[error("no majority of the voters is reachable: nothing was changed{0}")]
+    Refused(Refusal),
+    /// No majority of the voters has served in time. Nothing was changed.
+    #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
     /// The change isn't complete yet. It may be later, and the call may be repeated.
     #[error("timeout: the change isn't complete, but may be later{0}")]
     Unknown(Waiting),
-    /// The node has ended, or no longer belongs to the cluster, for this reason.
+    /// The node has ended, or no longer belongs to the cluster. The change may have been made.
     #[error("this node is out of the cluster: {0}")]
-    Ended(String),
+    Ended(Stopped),
+    /// A node from a corosync.conf can't open the cluster's files, as the text says. Nothing was changed.
+    #[error("{0}")]
+    Store(String),
 }
 
-impl From<ApplyError> for ClusterError {
-    fn from(error: ApplyError) -> Self {
+impl ClusterError {
+    /// Returns whether the call has changed anything.
+    #[must_use]
+    pub fn effect(&self) -> Effect {
+        match self {
+            Self::Refused(_) | Self::Unavailable(_) | Self::Store(_) => Effect::None,
+            Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
+        }
+    }
+
+    /// Converts the error of a call of the registry's replica.
+    pub(super) fn of_registry(error: ApplyError) -> Self {
         match error {
             ApplyError::Unavailable(waiting) => Self::Unavailable(waiting),
             ApplyError::Unknown(waiting) => Self::Unknown(waiting),
             ApplyError::Ended(why) => Self::Ended(why),
-            other => Self::Refused(other.to_string()),
+            ApplyError::Refused(why) => Self::Refused(why),
+            other => unreachable!("the registry's commands have no fence, and never fail: {other}"),
         }
     }
-}
 
-impl From<Refused> for ClusterError {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Ended(ended) => Self::Ended(ended.to_string()),
-            other => Self::Refused(other.to_string()),
-        }
+    /// Converts the error of a call of the node's ring, which has started.
+    pub(super) fn of_node(_: Refused) -> Self {
+        Self::Ended(Stopped::NodeEnded)
     }
-}
 
-impl From<OpenError> for ClusterError {
-    fn from(error: OpenError) -> Self {
+    pub(super) fn of_opening(error: OpenError) -> Self {
         match error {
-            OpenError::Refused(refused) => refused.into(),
-            other => Self::Refused(other.to_string()),
+            OpenError::Refused(refused) => Self::of_node(refused),
+            OpenError::Stopped(_, why) => Self::Ended(why),
+            other => Self::Store(other.to_string()),
         }
+    }
+
+    pub(super) fn of_refusal(refusal: registry::Refusal) -> Self {
+        Self::Refused(match refusal {
+            registry::Refusal::AddressTaken(node) => Refusal::AddressTaken(node),
+            registry::Refusal::Needed(node) => Refusal::Needed(node),
+            registry::Refusal::NoCandidate(node) => Refusal::NoCandidate(node),
+            registry::Refusal::Outgrown(node) => Refusal::Outgrown(node),
+        })
+    }
+}
+
+impl From<Refusal> for ClusterError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
     }
 }

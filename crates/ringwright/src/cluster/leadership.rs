@@ -6,9 +6,11 @@ use std::time::Duration;
 use ringwright_cluster::{Command, Offer, Owner, Piece, Registry};
 use tokio::sync::watch;
 
+use super::candidacy::Candidacy;
 use super::error::ClusterError;
 use super::term::{Holding, Term};
 use crate::Node;
+use crate::error::Refusal;
 
 /// The time that a leader has to drop its terms when the leadership goes to another node.
 const GRACE: Duration = Duration::from_secs(1);
@@ -18,25 +20,31 @@ const NAME_MAX: usize = 255;
 /// Returns the name of a group of this kind in the registry.
 pub(super) fn group(kind: &str, name: &str) -> Result<String, ClusterError> {
     if name.is_empty() || name.len() > NAME_MAX || name.contains(char::is_control) {
-        return Err(ClusterError::Refused(format!(
-            "{name:?}: a name has 1 to {NAME_MAX} bytes, and no control characters"
-        )));
+        return Err(Refusal::InvalidName(name.into()).into());
     }
     Ok(format!("{kind} {name}"))
 }
 
-/// This node's candidacy; see [`Node::lead`]. Dropping this doesn't end it: only [`Leadership::resign`] or leaving does.
+/// This node's candidacy; see [`Node::lead`].
+///
+/// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
+/// clones of this value, the results of other calls of `lead` with the same name, and their [`Term`]s.
 #[derive(Clone, Debug)]
+#[must_use = "the candidacy ends when this is dropped"]
 pub struct Leadership {
-    node: Node,
-    group: String,
+    /// Keeps the offer in place.
+    candidacy: Arc<Candidacy>,
+    /// The items that this node owns.
     holdings: watch::Receiver<super::term::Holdings>,
 }
 
 impl Leadership {
     fn holding(&self) -> Option<Arc<Holding>> {
         let holdings = self.holdings.borrow();
-        holdings.values().find(|it| it.group == self.group).cloned()
+        holdings
+            .values()
+            .find(|it| it.group == self.candidacy.group)
+            .cloned()
     }
 
     /// Returns true while this node leads. It asks the clock, so it is right after a pause of the process too.
@@ -48,7 +56,7 @@ impl Leadership {
     /// Returns the present term, if this node leads and isn't about to hand over.
     #[must_use]
     pub fn term(&self) -> Option<Term> {
-        self.holding()?.term()
+        self.holding()?.term(&self.candidacy)
     }
 
     /// Waits until this node leads. Cancel safe.
@@ -56,7 +64,7 @@ impl Leadership {
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn won(&self) -> Result<Term, ClusterError> {
-        let (cluster, mut holdings) = (self.node.cluster().await?, self.holdings.clone());
+        let (cluster, mut holdings) = (self.candidacy.node.cluster().await?, self.holdings.clone());
         loop {
             if let Some(term) = self.term() {
                 return Ok(term);
@@ -79,26 +87,34 @@ impl Leadership {
 
     /// Lets another candidate lead, and stays a candidate. That one starts when this node's terms are dropped, or after a second.
     ///
+    /// If the future is dropped, the leadership may still be handed over.
+    ///
     /// # Errors
-    /// [`ClusterError::Refused`] if this node doesn't lead, or that one is no candidate; others without a majority.
+    /// [`Refusal::NotLeader`], [`Refusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
     pub async fn hand_over(&self, to: u32) -> Result<(), ClusterError> {
-        let holding = self
-            .holding()
-            .ok_or_else(|| ClusterError::Refused("this node doesn't lead".into()))?;
+        let holding = self.holding().ok_or(Refusal::NotLeader)?;
         let token = holding.fence.token;
-        self.node
+        self.candidacy
+            .node
             .cluster()
             .await?
             .apply(Command::HandOver { token, to })
             .await
     }
 
-    /// Ends the candidacy, and the present term at once: stop the leader's work first. Another candidate takes over.
+    /// Ends the candidacy for all its handles, and the present term at once: stop the leader's work first. Another candidate takes over.
+    ///
+    /// Once the future was polled, the candidacy ends even if the future is dropped.
     ///
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.node.cluster().await?.offer(&self.group, None).await
+        self.candidacy
+            .node
+            .cluster()
+            .await?
+            .resign(&self.candidacy)
+            .await
     }
 }
 
@@ -140,8 +156,10 @@ impl Leader {
 
 impl Node {
     /// Becomes a candidate for the leadership `name`. At most one candidate leads at any time, and only a voter does. It stays the leader
-    /// until it resigns, hands over, or loses its majority. If it dies, the next one starts after its lease: 0.35 s on a fast ring, and
-    /// more if the network or the machine is slow.
+    /// until it drops its last handle, resigns, hands over, [hangs](crate::Builder::hang_timeout), or loses its majority. If it dies, the next
+    /// one starts after its lease: 0.35 s on a fast ring, and more if the network or the machine is slow.
+    ///
+    /// Cancel safe: if the future is dropped, this call has made the node no candidate.
     ///
     /// ```no_run
     /// # async fn index() {}
@@ -158,7 +176,7 @@ impl Node {
     /// ```
     ///
     /// # Errors
-    /// [`ClusterError::Refused`] if the name is empty or longer than 255 bytes; [`ClusterError::Ended`] if the node has ended.
+    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
     pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
         let (group, cluster) = (group("leadership", name)?, self.cluster().await?);
         let pieces = vec![Piece {
@@ -166,27 +184,17 @@ impl Node {
             weight: 1,
             apart: None,
         }];
-        cluster
-            .offer(
-                &group,
-                Some((
-                    Offer {
-                        pieces,
-                        capacity: 1,
-                    },
-                    GRACE,
-                )),
-            )
-            .await?;
-        let holdings = cluster.published.holdings.clone();
+        let offer = Offer {
+            pieces,
+            capacity: 1,
+        };
         Ok(Leadership {
-            node: self.clone(),
-            group,
-            holdings,
+            candidacy: cluster.offer(self, group, offer, GRACE)?,
+            holdings: cluster.published.holdings.clone(),
         })
     }
 
-    /// Follows who has the leadership `name`, without becoming a candidate.
+    /// Follows who has the leadership `name`, without becoming a candidate. Cancel safe.
     ///
     /// # Errors
     /// As [`Node::lead`].

@@ -1,12 +1,13 @@
 //! The cluster above the ring: its agreed list of peers, its members, leaders and shards.
 //!
-//! A replica of its own keeps the [`Registry`], and a task runs this process's [`Member`](ringwright_cluster::Member) beside it.
+//! The sans-IO node keeps the [`Registry`] and this process's lease. This module has the program's handles to them.
 
 mod assignment;
+mod candidacy;
 mod error;
 mod leadership;
 mod peers;
-mod task;
+mod publisher;
 mod term;
 mod view;
 
@@ -15,50 +16,43 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_cluster::{Command, Offer, Profile, Refusal, Registry};
+use ringwright_cluster::{Command, Offer, Profile, Registry};
 use ringwright_map::VecMap;
-use serde::{Deserialize, Serialize};
+use ringwright_node::coordination::{Input, ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot, watch};
 use tracing::Instrument;
 
 pub use assignment::{Assigning, Assignment};
 pub use error::ClusterError;
 pub use leadership::{Leader, Leadership};
+pub(crate) use publisher::Publisher;
 pub use ringwright_cluster::Owner;
 pub use term::Term;
 pub use view::Members;
 
 use crate::directory::{Directory, KeyChange};
-use crate::replica::{self, OpenError, Prepared, Replica, State};
-use crate::{BoxFuture, Node, host};
-use task::{Published, Request, Task};
+use crate::error::Refusal;
+use crate::heartbeat::HANG_TIMEOUT;
+use crate::replica::{self, OpenError, Parts, Prepared, RegistryState};
+use crate::{BoxFuture, CoordinationRequest, Node, host};
+use candidacy::{Candidacies, Candidacy};
+use publisher::Published;
 
 /// The most bytes of a node's own data.
 pub(crate) const DATA_MAX: usize = 1024;
 /// The name of the registry's replica.
 const NAME: &str = "ringwright.cluster";
-/// Requests that wait for the task.
-const REQUESTS_MAX: usize = 64;
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct Shared(Arc<Registry>);
-
-impl State for Shared {
-    type Command = Command;
-    type Reply = Result<(), Refusal>;
-
-    fn apply(&mut self, command: Command) -> Self::Reply {
-        Arc::make_mut(&mut self.0).apply(command)
-    }
-}
-
-/// A node's way to its cluster. When it is dropped, the node gives up what it owns.
+/// A node's way to its cluster.
 #[derive(Debug)]
 pub(crate) struct Handle {
-    registry: Replica<Shared>,
-    requests: mpsc::Sender<Request>,
+    /// Takes the operator's commands for the registry.
+    registry: replica::Handle,
+    /// What the node says about the cluster.
     published: Published,
-    /// `None` if a file says where the peers are, and has the key.
+    /// The program's leaderships and assignments.
+    candidacies: Candidacies,
+    /// `None` if a file says where the peers are, and has the key. The directory ends when this is dropped.
     key_changes: Option<mpsc::Sender<KeyChange>>,
 }
 
@@ -67,41 +61,61 @@ pub(crate) async fn prepare(
     voters: VecMap<u32, String>,
     directory: Option<PathBuf>,
 ) -> Result<Prepared, OpenError> {
-    let state = Shared(Arc::new(Registry::new(voters)));
+    let state = RegistryState(Arc::new(Registry::new(voters)));
     replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
-/// Starts the tasks. Their node has no handle, so they don't keep it from leaving.
-pub(crate) async fn start(
+/// Starts the cluster on a node. The caller starts the heartbeats for `hang_timeout`, on the program's runtime.
+pub(crate) fn start(
     node: &Node,
     prepared: Prepared,
     profile: Profile,
+    hang_timeout: Duration,
     directory: Option<Directory>,
-) -> Result<Handle, OpenError> {
-    let inner = node.apart();
-    let is_built = directory.is_some();
-    inner.ties.follow(&profile.listed);
-    if is_built {
-        node.ties.follow(&profile.listed);
-    }
-    let registry = prepared
-        .start(inner.clone(), None, replica::TIMEOUT)
-        .await?;
-    let registry = Replica::typed(registry);
-    let (requests, inbox) = mpsc::channel(REQUESTS_MAX);
-    let (task, published) = Task::new(inner.clone(), node.ties.clone(), registry.clone(), profile);
-    host::spawn(task.run(inbox));
+) -> Handle {
+    let parts = prepared.into_parts(
+        node,
+        ReplicaId::REGISTRY,
+        profile.listed.clone(),
+        replica::TIMEOUT,
+    );
+    let Parts {
+        handle,
+        hosted,
+        open,
+        registry,
+    } = parts;
+    let key = watch::Sender::new(profile.key);
+    let (publisher, published) = Publisher::new(node, key.subscribe());
+    let start = Start {
+        replica: open,
+        registry: registry.expect("the state is a registry"),
+        nonce: host::unique(),
+        since_1970: host::since_1970(),
+        listening_time: directory
+            .as_ref()
+            .map_or(Duration::ZERO, |it| it.listening_time(profile.listed.len())),
+        hang_timeout,
+        records_replicas: directory.is_some(),
+        profile,
+    };
+    let input = Input::Start(Box::new(start));
+    node.coordinate(CoordinationRequest::Start(
+        Box::new(publisher),
+        hosted,
+        input,
+    ));
     let key_changes = directory.map(|directory| {
         let (sender, changes) = mpsc::channel(1);
-        host::spawn(directory.run(inner, published.agreed.clone(), changes));
+        host::spawn(directory.run(node.apart(), published.view.clone(), changes, key));
         sender
     });
-    Ok(Handle {
-        registry,
-        requests,
+    Handle {
+        registry: handle,
         published,
+        candidacies: Candidacies::default(),
         key_changes,
-    })
+    }
 }
 
 impl Handle {
@@ -110,52 +124,57 @@ impl Handle {
     }
 
     fn ended(&self) -> ClusterError {
-        ClusterError::Ended(
-            self.published
-                .end
-                .get()
-                .map_or("its task was ended", String::as_str)
-                .into(),
-        )
+        ClusterError::Ended(self.registry.why_ended())
     }
 
-    async fn ask<T>(
+    /// Fails if the cluster has ended on this node.
+    fn check(&self) -> Result<(), ClusterError> {
+        self.registry
+            .end()
+            .map_or(Ok(()), |why| Err(ClusterError::Ended(why)))
+    }
+
+    fn offer(
         &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Request,
-    ) -> Result<T, ClusterError> {
-        let (reply, answer) = oneshot::channel();
-        // If the task has ended, so has the answer.
-        let _ = self.requests.send(request(reply)).await;
-        answer.await.map_err(|_| self.ended())
+        node: &Node,
+        group: String,
+        offer: Offer,
+        grace: Duration,
+    ) -> Result<Arc<Candidacy>, ClusterError> {
+        self.check()?;
+        Ok(self.candidacies.offer(node, group, offer, grace)?)
     }
 
-    fn offer<'a>(
-        &'a self,
-        group: &'a str,
-        offer: Option<(Offer, Duration)>,
-    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+    /// Ends a candidacy, and waits until its terms are over.
+    fn resign<'a>(&'a self, candidacy: &'a Candidacy) -> BoxFuture<'a, Result<(), ClusterError>> {
         Box::pin(async move {
-            self.ask(|reply| Request::Offer(group.into(), offer, reply))
-                .await?
+            let (sender, flushed) = oneshot::channel();
+            candidacy.resign();
+            candidacy
+                .node
+                .coordinate(CoordinationRequest::Flush(sender));
+            // The sender is only ever dropped.
+            let _ = flushed.await;
+            self.check()
         })
     }
 
     fn apply(&self, command: Command) -> BoxFuture<'_, Result<(), ClusterError>> {
         Box::pin(async move {
-            let reply = self.registry.apply(command).await?;
-            reply.map_err(|refusal| ClusterError::Refused(refusal.to_string()))
+            let command =
+                postcard::to_allocvec(&command).expect("serialization to a vector never fails");
+            let reply = self.registry.apply(command, None).await;
+            let reply =
+                postcard::from_bytes::<Result<(), _>>(&reply.map_err(ClusterError::of_registry)?);
+            reply
+                .expect("this node has encoded the reply")
+                .map_err(ClusterError::of_refusal)
         })
     }
 
-    /// Waits for a change of something that the task publishes.
+    /// Waits for a change of something that the node publishes.
     async fn changed<T>(&self, watched: &mut watch::Receiver<T>) -> Result<(), ClusterError> {
         watched.changed().await.map_err(|_| self.ended())
-    }
-
-    /// Gives up all that this node owns, and tells the others if that is quick.
-    pub(crate) async fn leave(&self) {
-        // The task ends without a reply.
-        let _ = self.ask(Request::Leave).await;
     }
 }
 
@@ -173,21 +192,21 @@ impl Node {
         voters: Option<BTreeSet<u32>>,
     ) -> BoxFuture<'_, Result<&Handle, ClusterError>> {
         let join = async move {
-            self.until(|_| true).await?;
-            let listed = match voters {
-                Some(voters) => voters,
-                None => {
-                    self.query(|node| node.config().nodes().iter().map(|it| it.id.0).collect())
-                        .await?
-                }
-            };
+            let nodelist = self.nodelist().await.map_err(ClusterError::of_node)?;
+            let listed = voters.unwrap_or(nodelist);
             let voters = listed.iter().map(|id| (*id, String::new())).collect();
-            let prepared = prepare(voters, self.directory.as_deref().map(Into::into)).await?;
+            let prepared = prepare(voters, self.directory.as_deref().map(Into::into)).await;
+            let prepared = prepared.map_err(ClusterError::of_opening)?;
             let profile = Profile {
                 listed,
+                founds_by_itself: true,
                 ..Profile::default()
             };
-            Ok(start(self, prepared, profile, None).await?)
+            // Nothing is awaited from here on, so a dropped future never leaves a cluster without its handle.
+            let handle = start(self, prepared, profile, HANG_TIMEOUT, None);
+            self.heartbeat
+                .start(self.coordination.clone(), HANG_TIMEOUT);
+            Ok(handle)
         };
         Box::pin(
             self.cluster
@@ -198,17 +217,21 @@ impl Node {
     /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`] and its like if some nodes of the
     /// file don't run this program, and on voters that make none of those calls. Default: the nodelist.
     ///
+    /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
+    ///
     /// # Errors
-    /// If the node has its voters already, or its directory can't be used.
+    /// [`Refusal::HasVoters`] if the node has its voters already; [`Refusal::NoVoter`] for an empty list; [`ClusterError::Store`] if its
+    /// directory can't be used.
     pub async fn vote_among(
         &self,
         voters: impl IntoIterator<Item = u32>,
     ) -> Result<(), ClusterError> {
         let voters: BTreeSet<u32> = voters.into_iter().collect();
-        if self.cluster.initialized() || voters.is_empty() {
-            return Err(ClusterError::Refused(
-                "`vote_among` needs a voter, and a node that has none yet".into(),
-            ));
+        if self.cluster.initialized() {
+            return Err(Refusal::HasVoters.into());
+        }
+        if voters.is_empty() {
+            return Err(Refusal::NoVoter.into());
         }
         self.join_cluster(Some(voters)).await.map(drop)
     }

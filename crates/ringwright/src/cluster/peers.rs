@@ -1,48 +1,105 @@
 //! Calls about the cluster's nodes: who is there, who votes, and with which key they speak.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringwright_cluster::Command;
+use ringwright_node::coordination::{ClusterInput, View};
+use ringwright_replica::Voters;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use super::DATA_MAX;
 use super::error::ClusterError;
-use super::task::Request;
 use super::view::Members;
 use crate::Node;
 use crate::address::Address;
-use crate::replica::{ApplyError, Forced, Waiting};
+use crate::error::{Refusal, Waiting};
+use crate::replica::Forced;
 use crate::secret::Secret;
 
 /// A call waits this long for an agreed change of the peers to reach all that votes.
 const CHANGE_TIME: Duration = Duration::from_mins(1);
 
+/// Ends an operator's request to found the cluster when the call ends, however it does.
+struct FoundingRequest<'a>(&'a Node);
+
+impl Drop for FoundingRequest<'_> {
+    fn drop(&mut self) {
+        self.0.coordinate(ClusterInput::Found(false).into());
+    }
+}
+
 impl Node {
-    /// Returns the present nodes with their data, the agreed peers and the quorum, as a value that can be watched for changes.
+    /// Founds a new cluster of the peers in this node's list, which must all run with empty directories. It is needed for a node that
+    /// [stores](crate::Builder::store) its state and lists only itself, and for nodes with [`Builder::found_on_request`](crate::Builder::found_on_request).
+    ///
+    /// Call it once, on one node, when an operator asks for it. **Never call it at each start**: after the loss of a disk, that could found
+    /// a second cluster beside the first. It fails on a node that has a cluster, so that such a mistake shows at the first restart.
+    ///
+    /// If the future is dropped, the request ends. The cluster is still founded if the peers had already agreed on that.
     ///
     /// # Errors
-    /// [`ClusterError::Ended`] if a node from a corosync.conf has ended; [`ClusterError::Refused`] if its directory can't be used.
+    /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has found one meanwhile. [`ClusterError::Unknown`] after a minute,
+    /// with the peers that are missing.
+    pub async fn found(&self) -> Result<(), ClusterError> {
+        let cluster = self.cluster().await?;
+        let has_cluster = self.query(|core| {
+            let view = core.coordinator().and_then(|it| it.view());
+            view.is_some_and(|it| it.identity.history.is_some())
+        });
+        // The status comes after the input that starts the cluster, and so does the query.
+        cluster
+            .registry
+            .status()
+            .await
+            .map_err(ClusterError::of_registry)?;
+        if has_cluster.await.map_err(ClusterError::of_node)? {
+            return Err(Refusal::AlreadyFounded.into());
+        }
+        let (_request, mut view) = (FoundingRequest(self), cluster.published.view.clone());
+        self.coordinate(ClusterInput::Found(true).into());
+        let is_founder = |view: &View| view.identity.generation == Some(Voters::FIRST_GENERATION);
+        let served = async {
+            view.wait_for(|it| it.is_quorate)
+                .await
+                .map(|it| is_founder(&it))
+        };
+        match timeout(CHANGE_TIME, served).await {
+            Ok(Ok(true)) => Ok(()),
+            Ok(Ok(false)) => Err(Refusal::AlreadyFounded.into()),
+            Ok(Err(_)) => Err(cluster.ended()),
+            Err(_) => {
+                let status = cluster
+                    .registry
+                    .status()
+                    .await
+                    .map_err(ClusterError::of_registry)?;
+                Err(ClusterError::Unknown(status.into()))
+            }
+        }
+    }
+
+    /// Returns the present nodes with their data, the agreed peers and the quorum, as a value that can be watched for changes. Cancel safe.
+    ///
+    /// # Errors
+    /// [`ClusterError::Ended`] if a node from a corosync.conf has ended; [`ClusterError::Store`] if its directory can't be used.
     pub async fn watch_members(&self) -> Result<watch::Receiver<Members>, ClusterError> {
         Ok(self.cluster().await?.published.members.clone())
     }
 
-    /// Replaces this node's [data](crate::Builder::data). The members see it soon afterwards.
+    /// Replaces this node's [data](crate::Builder::data). The members see it soon afterwards. Cancel safe: a dropped future has changed
+    /// nothing.
     ///
     /// # Errors
-    /// [`ClusterError::Refused`] for more than 1024 bytes; [`ClusterError::Ended`] if the node has ended.
+    /// [`Refusal::DataTooLong`] for more than 1024 bytes; [`ClusterError::Ended`] if the node has ended.
     pub async fn set_data(&self, data: impl Into<Vec<u8>>) -> Result<(), ClusterError> {
         let data = data.into();
         if data.len() > DATA_MAX {
-            return Err(ClusterError::Refused(format!(
-                "a node's data has at most {DATA_MAX} bytes"
-            )));
+            return Err(Refusal::DataTooLong.into());
         }
-        self.cluster()
-            .await?
-            .ask(|reply| Request::Data(data, reply))
-            .await
+        self.cluster().await?.check()?;
+        self.coordinate(ClusterInput::Data(data).into());
+        Ok(())
     }
 
     /// Adds a peer, or changes its address. Call it on one node. The change is agreed and stored, and holds for the quorum, leaders, shards
@@ -51,28 +108,30 @@ impl Node {
     /// Start the new node, before or after this, with all peers in its list. It votes once it runs and has caught up, so a mistake here
     /// costs no majority. If it already runs, this call waits for that.
     ///
+    /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
+    ///
     /// # Errors
-    /// [`ClusterError::Refused`] if the address is wrong, another peer's, or of the other version of IP; if a node from a corosync.conf
-    /// doesn't have this one in its file; or if the cluster would have more than doubled since any of its founders got a new list.
+    /// [`Refusal::InvalidPeer`] if the address is wrong or of the other version of IP; [`Refusal::AddressTaken`];
+    /// [`Refusal::NotInNodelist`]; [`Refusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
     /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if it takes more than a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
-        let place = address.into().of_peer(id).map_err(ClusterError::Refused)?;
+        let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
         let (mut address, cluster) = (place.to_string(), self.cluster().await?);
         let peers = cluster.published.members.borrow().peers.clone();
         for other in peers
             .values()
             .filter_map(|it| Address::from(it).parse().ok())
         {
-            other.check_reaches(&place).map_err(ClusterError::Refused)?;
+            other.check_reaches(&place).map_err(Refusal::InvalidPeer)?;
         }
         if !cluster.is_built() {
             if !self
-                .query(move |node| node.config().nodes().iter().any(|it| it.id.0 == id))
-                .await?
+                .nodelist()
+                .await
+                .map_err(ClusterError::of_node)?
+                .contains(&id)
             {
-                return Err(ClusterError::Refused(format!(
-                    "node {id} isn't in this node's corosync.conf"
-                )));
+                return Err(Refusal::NotInNodelist(id).into());
             }
             address.clear();
         }
@@ -87,8 +146,10 @@ impl Node {
     /// When this returns, the node may be stopped. If it keeps running, it has no
     /// vote and owns nothing, but still gets all state: [change the key](Node::change_key) to shut it out.
     ///
+    /// If the future is dropped, the peer is removed completely or not at all. The call may be repeated.
+    ///
     /// # Errors
-    /// [`ClusterError::Refused`] if no majority of the other voters runs. Otherwise as [`Node::add_peer`].
+    /// [`Refusal::Needed`] if no majority of the other voters runs. Otherwise as [`Node::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
         self.cluster().await?.apply(Command::RemovePeer(id)).await?;
         self.await_change(id, false, |it| it.is_quorate && !it.peers.contains_key(&id))
@@ -96,6 +157,8 @@ impl Node {
     }
 
     /// Adds a peer in place of another: [`Node::add_peer`], then [`Node::remove_peer`]. A new machine with the old id needs neither.
+    ///
+    /// If the future is dropped, the cluster may have both peers. The call may be repeated.
     ///
     /// # Errors
     /// As those two. The new peer stays if the old one can't be removed.
@@ -129,21 +192,20 @@ impl Node {
                 .map_err(|_| cluster.ended())?
                 .voters
                 .contains(&id);
-            let replicas = self
-                .ties
-                .followers()
-                .into_iter()
-                .chain([cluster.registry.pulse()]);
-            for mut pulse in replicas.filter(|_| is_voter == votes) {
-                // A replica that has ended follows nothing.
-                let _ = pulse.wait_for(|it| it.has_followed(id, votes)).await;
+            if is_voter != votes {
+                // The new peer doesn't run yet.
+                return Ok(());
             }
-            Ok(())
+            let followed = self.until(move |core| {
+                core.coordinator()
+                    .is_none_or(|it| it.have_replicas_followed(id, votes))
+            });
+            followed.await.map_err(ClusterError::of_node)
         };
         let waiting = || {
             ClusterError::Unknown(Waiting {
                 nodes: [id].into(),
-                obstacle: None,
+                ..Waiting::default()
             })
         };
         timeout(CHANGE_TIME, followed)
@@ -154,59 +216,39 @@ impl Node {
     /// Makes these nodes the only peers, after a majority is gone for good. Each replica needs its own
     /// [`Replica::force`](crate::Replica::force). **If the missing nodes still run elsewhere, there may be two leaders.**
     ///
+    /// If the future is dropped, the node still goes on with the call.
+    ///
     /// # Errors
-    /// [`ClusterError::Refused`] while a majority is there, or if one of these nodes isn't; [`ClusterError::Unknown`] after 5 s.
+    /// [`Refusal::HasMajority`], [`Refusal::Absent`], [`Refusal::NoVoter`]; [`ClusterError::Unknown`] after 5 s.
     pub async fn force_peers(
         &self,
         peers: impl IntoIterator<Item = u32>,
     ) -> Result<Forced, ClusterError> {
-        let (cluster, peers) = (
-            self.cluster().await?,
-            peers.into_iter().collect::<BTreeSet<u32>>(),
-        );
-        let members = cluster.published.members.borrow().clone();
-        let present: BTreeSet<u32> = members.present.keys().copied().collect();
-        let has_majority = members.voters.intersection(&present).count() > members.voters.len() / 2;
-        let forced = match cluster.registry.force(peers.iter().copied()).await {
-            // An earlier call was interrupted after its first step.
-            Err(ApplyError::Refused(_))
-                if members.is_quorate
-                    && !has_majority
-                    && !peers.is_empty()
-                    && peers.is_subset(&present) =>
-            {
-                let commands = cluster.registry.status().await?.commands;
-                Forced {
-                    commands,
-                    shut_out: &members.voters - &peers,
-                }
-            }
-            forced => forced?,
-        };
-        cluster.apply(Command::Force(peers)).await.map(|()| forced)
+        let forced = self
+            .cluster()
+            .await?
+            .registry
+            .force(peers.into_iter().collect());
+        let (commands, shut_out) = forced.await.map_err(ClusterError::of_registry)?;
+        Ok(Forced { commands, shut_out })
     }
 
-    /// Lets this node accept a new [key](crate::Builder::key). Call it on every node, in any order; a later call corrects an earlier one.
-    /// When all members have it, they change
-    /// to it and refuse the old one; [`Members::other_keys`] says who is awaited. A node that was away meanwhile comes back once it has the
-    /// new key too. For the next start, give [`Builder::previous_key`](crate::Builder::previous_key) the old one until the change is over.
+    /// Lets this node accept a new [key](crate::Builder::key). Call it on every node, in any order. Only when all voters and all other
+    /// members have the new key do they change to it, and refuse the old one; [`Members::other_keys`] says who is awaited.
+    ///
+    /// Until then, a later call corrects an earlier one, and a call with the old key rolls the change back. For the next start, give
+    /// [`Builder::previous_key`](crate::Builder::previous_key) the old key until the change is over.
+    ///
+    /// If the future is dropped, the node accepts the key completely or not at all.
     ///
     /// # Errors
-    /// [`ClusterError::Refused`] if the key is too short, or the node has its key from a corosync.conf.
+    /// [`Refusal::KeyTooShort`], [`Refusal::KeyFromConf`]; [`ClusterError::Ended`] if the node has ended.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
         let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster().await?);
-        let Some(changes) = &cluster.key_changes else {
-            return Err(ClusterError::Refused(
-                "this node has its key from a corosync.conf: change it there, and reload".into(),
-            ));
-        };
+        let changes = cluster.key_changes.as_ref().ok_or(Refusal::KeyFromConf)?;
         let (reply, answer) = oneshot::channel();
-        // If the task has ended, so has the answer.
+        // If the directory has ended, so has the answer.
         let _ = changes.send((secret, reply)).await;
-        let key = answer
-            .await
-            .map_err(|_| cluster.ended())?
-            .map_err(ClusterError::Refused)?;
-        cluster.ask(|reply| Request::Key(key, reply)).await
+        Ok(answer.await.map_err(|_| cluster.ended())??)
     }
 }

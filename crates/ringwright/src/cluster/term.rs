@@ -7,6 +7,8 @@ use ringwright_replica::Fence;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
+use super::candidacy::Candidacy;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Held,
@@ -14,7 +16,7 @@ pub(super) enum Phase {
     Lost,
 }
 
-/// An item that this node owns. Each of the program's [`Term`]s is a receiver of its phase, so the task sees when the last is dropped.
+/// An item that this node owns. Each of the program's [`Term`]s is a receiver of its phase, so the node sees when the last is dropped.
 #[derive(Debug)]
 pub(super) struct Holding {
     pub(super) group: String,
@@ -34,16 +36,17 @@ impl Holding {
     }
 
     /// Returns a term unless the item is about to go.
-    pub(super) fn term(self: &Arc<Self>) -> Option<Term> {
+    pub(super) fn term(self: &Arc<Self>, candidacy: &Arc<Candidacy>) -> Option<Term> {
         let phase = self.phase.subscribe();
         let is_held = *phase.borrow() == Phase::Held && self.is_valid();
         is_held.then(|| Term {
             holding: self.clone(),
             phase,
+            _candidacy: candidacy.clone(),
         })
     }
 
-    /// Waits until the lease has ended, which the task may be too slow to tell.
+    /// Waits until the lease has ended, which the node may be too slow to tell.
     pub(super) async fn expired(&self) {
         loop {
             let until = *self.until.borrow();
@@ -58,19 +61,25 @@ impl Holding {
 /// The right to act as a leader, or as the owner of a shard. It rests on a lease, which a majority of the voters renews.
 ///
 /// Keep it while you work. If the item is to go to another node, that one starts once all clones are dropped, or their grace is over.
-/// Dropping it at another time changes nothing.
+/// Dropping it at another time changes nothing, as long as the program keeps its [`Leadership`](crate::Leadership) or
+/// [`Assignment`](crate::Assignment). A term alone also keeps the node a candidate.
 ///
 /// A process may stand still just after [`Term::is_valid`]. So whatever must never take a late write has to compare [`Term::token`], as
 /// [`Replica::apply_as`](crate::Replica::apply_as) does.
 #[derive(Clone, Debug)]
 pub struct Term {
+    /// The item.
     holding: Arc<Holding>,
+    /// Whether the item is held, recalled or lost.
     phase: watch::Receiver<Phase>,
+    /// Keeps the node's offer in place.
+    _candidacy: Arc<Candidacy>,
 }
 
 impl Term {
     /// Returns the fencing token, which is higher than that of every earlier term in this cluster. Tokens begin at the microseconds since
-    /// 1970, so they even rise after all disks were lost, unless a clock was wrong.
+    /// 1970, so they even rise after all disks were lost, unless a clock was wrong. After a [restore](crate::replica::Replication::restore),
+    /// they are higher than those of the backup's cluster whatever the clocks say.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.holding.fence.token

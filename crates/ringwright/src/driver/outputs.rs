@@ -66,6 +66,11 @@ impl<T: Transport> Driver<T> {
                     let resources = resources.expect("a node without resources has no manager");
                     resources.handle_output(self.clock, &mut self.log, &self.feed, *output);
                 }
+                Output::Coordination(output) => {
+                    let core = self.node.as_ref().and_then(Node::coordinator);
+                    self.coordination
+                        .on_output(*output, core.expect("the output is the coordinator's"));
+                }
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
             }
         }

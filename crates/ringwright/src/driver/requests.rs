@@ -88,12 +88,7 @@ impl<T: Transport> Driver<T> {
                 self.outgoing
                     .extend(datagrams.map(|(to, bytes)| (Target::Node(to), bytes)));
             }
-            Some(Control::Listen(listener)) => {
-                let new = (listener.topic, &listener.key);
-                self.listeners
-                    .retain(|it| !it.contents.is_closed() && (it.topic, &it.key) != new);
-                self.listeners.push(listener);
-            }
+            Some(Control::Listen(listener)) => self.listener = Some(listener),
             #[cfg(feature = "resources")]
             Some(Control::Change(change, reply)) => self.change_resources(change, reply),
             Some(Control::Counters(reply)) => {
@@ -182,7 +177,7 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    fn leave(&mut self) -> Result<(), Ended> {
+    pub(super) fn leave(&mut self) -> Result<(), Ended> {
         if self.node.is_none() {
             return Err(Ended::Left);
         }

@@ -7,13 +7,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_node::{Config, ConfigError, Instant, Node as Core, Stable};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 use tracing::error;
 
 use super::Driver;
 use super::storing::StableSaver;
 use crate::clock::Clock;
+use crate::coordination::Coordination;
 use crate::feed::Feed;
+use crate::heartbeat::Heartbeat;
 use crate::log::Log;
 use crate::optional::{Recorder, ResourceRunner};
 use crate::request::channels;
@@ -86,6 +88,9 @@ impl Launch {
 
 impl<T: Transport> Driver<T> {
     /// Starts a node that runs no resources, on tokio's current runtime. The configuration's `resources` are ignored.
+    ///
+    /// Unlike [`Builder::start`](crate::Builder::start), this starts no thread: whatever blocks that runtime also stalls the ring. Call it on a
+    /// runtime of its own if the program may block.
     ///
     /// `address` reports whether the node's own address is on this machine. The node starts when the address first appears; any
     /// earlier, it would form a ring alone. The socket is closed when the address disappears and bound again when it returns;
@@ -194,7 +199,7 @@ impl<T: Transport> Driver<T> {
         } = launch;
         let me = config.me();
         let (outbox, inbox) = channels();
-        let feed = Feed::new();
+        let (feed, (coordination, requests)) = (Feed::new(), mpsc::unbounded_channel());
         let (ended_tx, ended) = watch::channel(None);
         let clock = Clock::start();
         let handle = Node {
@@ -203,7 +208,8 @@ impl<T: Transport> Driver<T> {
             outbox,
             feed: feed.source(),
             cluster: Arc::default(),
-            ties: Arc::default(),
+            coordination,
+            heartbeat: Heartbeat::default(),
             span: tracing::Span::current(),
             directory,
             ended,
@@ -222,7 +228,8 @@ impl<T: Transport> Driver<T> {
             batch: Batch::new(),
             consecutive_batches: 0,
             outgoing: Vec::new(),
-            listeners: Vec::new(),
+            listener: None,
+            coordination: Coordination::new(requests),
             address,
             is_address_watched: true,
             counters: Counters::default(),

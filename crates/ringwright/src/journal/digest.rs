@@ -48,6 +48,7 @@ impl Digest {
                 self.number(node.0.into());
             }
             Output::Event(event) => self.debug(6, event),
+            Output::Coordination(output) => self.debug(12, output),
             Output::Left => self.number(7),
             Output::Resource(output) => match &**output {
                 // The `Debug` output would contain the whole configuration twice.

@@ -68,6 +68,10 @@ fn reason_text(reason: DropReason) -> String {
             format!("compressed with {model}, which is not supported, or damaged")
         }
         DropReason::Misdirected => "meant for another node".into(),
+        DropReason::OtherCluster => {
+            "its node has this cluster's key, but belongs to another cluster, and is ignored".into()
+        }
+        DropReason::Retired => "its node's disk is retired, as another disk has replaced it".into(),
         DropReason::Early => "the link has not answered this node's pings yet".into(),
         _ => format!("{reason:?}"),
     }

@@ -16,7 +16,7 @@ use tokio::task::yield_now;
 use tokio::time;
 
 use super::ports::{Ports, links};
-use super::{Knet, log};
+use super::{Call, Knet, log};
 use crate::host::Report;
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
@@ -80,7 +80,7 @@ struct Layer {
     arrived: Batch,
     hints: VecDeque<LinkHint>,
     /// Who gets to know the callers, and the sender of the last datagram.
-    callers: Option<mpsc::Sender<(u32, SocketAddr)>>,
+    callers: Option<mpsc::Sender<Call>>,
     sender: Option<SocketAddr>,
     /// Number of inputs, and the times of some.
     inputs: u64,
@@ -165,10 +165,18 @@ impl Layer {
                 Output::Trickling(node) => self.hints.push_back(LinkHint::Trickling(node)),
                 Output::Gone(node) => self.hints.push_back(LinkHint::ProcessGone(node)),
                 Output::Restarted(node) => self.hints.push_back(LinkHint::Restarted(node)),
-                Output::Event(Event::Caller(node)) => {
-                    if let Some((callers, from)) = self.callers.as_ref().zip(self.sender) {
-                        // It will call again.
-                        let _ = callers.try_send((node.0, from));
+                Output::Event(Event::Caller { node, has_cluster }) => {
+                    let node = node.0;
+                    self.pass_call(self.sender.map(|from| Call::Ping {
+                        node,
+                        from,
+                        has_cluster,
+                    }));
+                }
+                Output::Event(Event::Retired) => self.pass_call(Some(Call::Retired)),
+                Output::Event(Event::RetiredCaller { node, disk }) => {
+                    if let Some(from) = self.sender {
+                        self.protocol.dismiss(node, disk, from);
                     }
                 }
                 Output::Event(event) => {
@@ -178,6 +186,13 @@ impl Layer {
                     log::event(self.protocol.config(), &event);
                 }
             }
+        }
+    }
+
+    fn pass_call(&self, call: Option<Call>) {
+        if let Some((callers, call)) = self.callers.as_ref().zip(call) {
+            // Each call is repeated.
+            let _ = callers.try_send(call);
         }
     }
 

@@ -1,13 +1,10 @@
 //! Errors of replicas.
 
-use std::collections::BTreeSet;
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use ringwright_replica::{Obstacle, Status};
-
 use crate::Refused;
+use crate::error::{Effect, Refusal, Stopped, Waiting};
 
 /// Why a replica can't start.
 #[derive(Debug, thiserror::Error)]
@@ -33,55 +30,17 @@ pub enum OpenError {
     /// The initial state can't be encoded and decoded again: see [`State`](super::State).
     #[error("the state's type cannot be encoded and decoded again")]
     Unencodable,
-    /// A backup can't be restored, because the replica already has this log.
-    #[error("a backup is only restored into an empty replica, but {} has commands", .0.display())]
-    NotEmpty(PathBuf),
+    /// The log in this file has lost its vote for good, in an earlier run.
+    #[error("{shown}: {1}", shown = .0.display())]
+    Stopped(PathBuf, Stopped),
 }
 
-/// The nodes and the obstacle that held a replica up when a call timed out.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Waiting {
-    /// The nodes, as in [`Status::awaited`].
-    pub nodes: BTreeSet<u32>,
-    /// Why no term could begin.
-    pub obstacle: Option<Obstacle>,
-}
-
-impl From<Status> for Waiting {
-    fn from(status: Status) -> Self {
-        Self {
-            nodes: status.awaited,
-            obstacle: status.obstacle,
-        }
-    }
-}
-
-/// Writes a clause for each part, after a semicolon.
-impl fmt::Display for Waiting {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(obstacle) = self.obstacle {
-            write!(f, "; {obstacle}")?;
-        }
-        match self.nodes.len() {
-            0 => Ok(()),
-            1 => write!(f, "; waiting for node {}", list(&self.nodes)),
-            _ => write!(f, "; waiting for nodes {}", list(&self.nodes)),
-        }
-    }
-}
-
-pub(crate) fn list(nodes: &BTreeSet<u32>) -> String {
-    let nodes: Vec<_> = nodes.iter().map(u32::to_string).collect();
-    nodes.join(", ")
-}
-
-/// Why a call of a replica failed.
+/// Why a call of a replica failed. [`ApplyError::effect`] says whether its command was applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApplyError {
-    /// No majority of the voters serves. The command was not applied, and never will be.
-    #[error("no majority of the replicas is reachable: nothing was changed{0}")]
+    /// No majority of the voters has served in time. The command was not applied, and never will be.
+    #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
     /// The reply timed out. The command may have been applied, or may be later.
     #[error("timeout: the command may have been applied, or may be later{0}")]
@@ -92,13 +51,32 @@ pub enum ApplyError {
     /// The command's term is over. The command was not applied, and never will be.
     #[error("this node's term is over: nothing was changed")]
     Deposed,
-    /// The command can't be encoded and decoded again, and was not applied; or it was, and the same holds for its reply.
-    #[error("the command or its reply cannot be encoded")]
-    Unreadable,
-    /// The call makes no sense now, for this reason. Nothing was changed.
+    /// The command can't be encoded and decoded again: see [`State`](super::State). It was not applied.
+    #[error("the command cannot be encoded and decoded again: nothing was changed")]
+    UnencodableCommand,
+    /// The command was applied, but its reply can't be encoded and decoded again.
+    #[error("the command was applied, but its reply cannot be encoded and decoded again")]
+    UnencodableReply,
+    /// The call makes no sense now. Nothing was changed.
     #[error("{0}")]
-    Refused(String),
-    /// The replica has ended, for this reason. The command may have been applied.
+    Refused(Refusal),
+    /// The replica has ended. The command may have been applied.
     #[error("the replica has ended: {0}")]
-    Ended(String),
+    Ended(Stopped),
+}
+
+impl ApplyError {
+    /// Returns whether the call's command, or its change of the voters, has taken effect. A read never has any.
+    #[must_use]
+    pub fn effect(&self) -> Effect {
+        match self {
+            Self::Unavailable(_)
+            | Self::Panicked
+            | Self::Deposed
+            | Self::UnencodableCommand
+            | Self::Refused(_) => Effect::None,
+            Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
+            Self::UnencodableReply => Effect::Applied,
+        }
+    }
 }

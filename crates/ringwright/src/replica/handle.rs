@@ -1,22 +1,29 @@
-//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state: it starts the replica's task, and sends
-//! requests to it.
+//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state: it starts the replica, and sends requests to
+//! it.
 
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ringwright_replica::{Fence, Status};
+use ringwright_cluster::Registry;
+use ringwright_node::coordination::{Input, Open, ReplicaId, group_name};
+use ringwright_replica::{Config, Consent, Fence, Identity, Status};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::timeout;
 
+use super::callers::{Caller, Callers};
 use super::error::{ApplyError, OpenError};
+use super::hosted::{Ends, Hosted};
+use super::jobs::{Files, SnapshotThread};
+use super::message::{ForcedVoters, Mailbox, Message, Query};
 use super::open;
-use super::state::DynMachine;
-use super::task::{self, Channels, Query, Request};
-use super::ties::Pulse;
-use crate::{BoxFuture, Node};
+use super::state::{Applier, DynMachine, RegistryState};
+use super::worker::Worker;
+use crate::error::Stopped;
+use crate::{BoxFuture, CoordinationRequest, Node, Refused, host};
 
 /// Backpressure: at most this many KiB of a process's commands are uncommitted at a time, and further commands wait. A command counts as
 /// at least 1 KiB.
@@ -35,7 +42,7 @@ pub(crate) async fn prepare(
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
 ) -> Result<Prepared, OpenError> {
-    task::group_name(name).map_err(OpenError::Refused)?;
+    group_name(name).ok_or(OpenError::Refused(Refused::GroupName))?;
     let (opened, claim) = open::open(state, name, directory, backup).await?;
     Ok(Prepared {
         name: name.into(),
@@ -44,64 +51,191 @@ pub(crate) async fn prepare(
     })
 }
 
+/// A replica that is ready for its node: the handle, the part for the node's thread, and the input that opens it.
+pub(crate) struct Parts {
+    pub(crate) handle: Handle,
+    pub(crate) hosted: Box<Hosted>,
+    pub(crate) open: Open,
+    /// The registry's first state; `None` for the program's replicas.
+    pub(crate) registry: Option<Registry>,
+}
+
 impl Prepared {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.opened.log.is_empty()
+    /// Returns what its log is.
+    pub(crate) fn identity(&self) -> Identity {
+        self.opened.log.identity()
     }
 
-    pub(crate) async fn start(
+    /// Starts one of the program's replicas. Its state lives on the caller's runtime.
+    pub(super) async fn start(
         self,
         node: Node,
         among: Option<BTreeSet<u32>>,
         timeout: Duration,
     ) -> Result<Arc<Handle>, OpenError> {
-        let ((sender, requests), claim) = (mpsc::unbounded_channel(), Arc::new(self.claim));
-        let channels = Channels {
-            requests,
-            changes: watch::Sender::default(),
-            pulse: watch::Sender::default(),
-            end: Arc::default(),
-            claim: Arc::downgrade(&claim),
+        static LAST_ID: AtomicU64 = AtomicU64::new(ReplicaId::REGISTRY.0);
+        let follows_cluster = among.is_none() && node.is_built();
+        let voters = match among {
+            Some(voters) => voters,
+            None => node.nodelist().await.map_err(OpenError::Refused)?,
         };
+        let id = ReplicaId(LAST_ID.fetch_add(1, Ordering::Relaxed) + 1);
+        let Parts {
+            mut handle,
+            hosted,
+            open,
+            ..
+        } = self.into_parts(&node, id, voters, timeout);
+        let input = Input::Open(
+            id,
+            Box::new(Open {
+                follows_cluster,
+                ..open
+            }),
+        );
+        let (reply, answer) = oneshot::channel();
+        // If this future is dropped from here on, so is the handle, which closes the replica.
+        node.coordinate(CoordinationRequest::Open(id, hosted, input, reply));
+        match answer.await {
+            Ok(opened) => opened.map_err(|why| OpenError::Refused(Refused::Rejected(why)))?,
+            Err(_) => return Err(OpenError::Refused(Refused::Ended(node.ended().await))),
+        }
+        handle.node = Some(node);
+        Ok(Arc::new(handle))
+    }
+
+    /// Divides the replica into its parts. One of the program's replicas gets a task for its state.
+    pub(crate) fn into_parts(
+        self,
+        node: &Node,
+        id: ReplicaId,
+        voters: BTreeSet<u32>,
+        timeout: Duration,
+    ) -> Parts {
+        let Self {
+            name,
+            opened,
+            claim,
+        } = self;
+        let config = Config::new(node.me().0, voters, host::unique())
+            .with_version(opened.state.format())
+            .with_own_store(opened.state.has_own_store())
+            .with_volatile_log(opened.file.is_none())
+            .with_consent(if opened.lacks_backup {
+                Consent::NoBackup
+            } else {
+                Consent::Given
+            })
+            .with_commands(opened.commands);
+        let (queue, callers) = (node.coordination.clone(), Callers::default());
+        let (mailbox, claim, changes) = (
+            Mailbox { id, queue },
+            Arc::new(claim),
+            watch::Sender::default(),
+        );
         let handle = Handle {
-            name: self.name,
-            requests: sender,
-            changes: channels.changes.subscribe(),
-            pulse: channels.pulse.subscribe(),
-            end: channels.end.clone(),
-            _claim: claim,
+            name: name.clone(),
+            mailbox: mailbox.clone(),
+            changes: changes.subscribe(),
+            end: Arc::default(),
+            node: None,
+            claim,
             room: Arc::new(Semaphore::new(ROOM as usize)),
             timeout,
         };
-        let started = task::start(node, &handle.name, (among, timeout), self.opened, channels);
-        started.await.map_err(OpenError::Refused)?;
-        Ok(Arc::new(handle))
+        let (mut registry, mut worker) = (None, None);
+        if id == ReplicaId::REGISTRY {
+            registry = Some(Registry::clone(&opened.state.as_type::<RegistryState>().0));
+        } else {
+            let (sender, work) = mpsc::unbounded_channel();
+            let task = Worker {
+                applier: Applier::new(opened.state, opened.stored),
+                mailbox: mailbox.clone(),
+                callers: callers.clone(),
+                progress: node.heartbeat.watch_state(),
+                thread: SnapshotThread::default(),
+                has_panicked: false,
+            };
+            host::spawn(task.run(work));
+            worker = Some(sender);
+        }
+        let ends = Ends {
+            changes,
+            end: handle.end.clone(),
+            claim: Arc::downgrade(&handle.claim),
+        };
+        let (shown, path) = (
+            format!("replica {name}"),
+            opened.file.as_ref().map(|it| it.path().into()),
+        );
+        let whole = opened.needs_whole_log.then(|| opened.log.to_record());
+        let files = Files::new(
+            shown.clone(),
+            mailbox.clone(),
+            opened.file,
+            whole,
+            opened.snapshots,
+        );
+        Parts {
+            handle,
+            hosted: Box::new(Hosted::new(
+                (shown, path),
+                mailbox,
+                files,
+                (worker, callers),
+                ends,
+            )),
+            open: Open {
+                name,
+                log: opened.log,
+                config,
+                follows_cluster: true,
+                timeout,
+                restored_token: opened.restored_token,
+            },
+            registry,
+        }
     }
 }
 
-/// The callers' ends of the channels to a replica's task. The task ends when this is dropped.
+/// The callers' way to a replica. The program's replicas end when this is dropped.
 pub(crate) struct Handle {
     /// The replica's name.
     pub(super) name: String,
-    /// Requests for the task.
-    requests: mpsc::UnboundedSender<Request>,
-    /// The number of commands that this node's copy has applied.
+    /// Takes its requests.
+    mailbox: Mailbox,
+    /// The number of entries that this node's copy has applied.
     pub(super) changes: watch::Receiver<u64>,
-    /// The replica's voters and members, and whether it serves.
-    pub(super) pulse: watch::Receiver<Pulse>,
-    /// Why the task has ended.
-    end: Arc<OnceLock<String>>,
+    /// Why the replica has ended.
+    end: Arc<OnceLock<Stopped>>,
+    /// Keeps the node running; `None` for the registry, whose handle belongs to the node.
+    node: Option<Node>,
     /// Keeps other replicas from opening the same files.
-    _claim: Arc<open::Claim>,
+    claim: Arc<open::Claim>,
     /// One permit for each KiB of [`ROOM`].
     room: Arc<Semaphore>,
     /// The timeout of commands and reads.
     timeout: Duration,
 }
 
+impl std::fmt::Debug for Handle {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Replica").field(&self.name).finish()
+    }
+}
+
+impl Drop for Handle {
+    fn drop(&mut self) {
+        // The registry has to tell the others that the node leaves, so it ends with the node.
+        if self.mailbox.id != ReplicaId::REGISTRY {
+            self.mailbox.send(Message::Close);
+        }
+    }
+}
+
 impl Handle {
     /// Commits an encoded command, and returns its encoded reply.
-    pub(super) fn apply(
+    pub(crate) fn apply(
         &self,
         command: Vec<u8>,
         fence: Option<Fence>,
@@ -113,13 +247,12 @@ impl Handle {
                 // The box keeps the future of the usual case small.
                 Err(_) => Box::pin(self.wait_for_room(share)).await?,
             };
-            self.ask(|reply| Request::Apply {
-                command,
-                fence,
-                reply,
+            let caller = |reply| Caller {
+                reply: Some(reply),
                 room,
-            })
-            .await?
+            };
+            self.ask(|reply| Message::Command(command, fence, caller(reply)))
+                .await?
         })
     }
 
@@ -130,11 +263,12 @@ impl Handle {
         }
     }
 
-    /// Has the task call `query` with the state. If the task has ended, `query` is dropped.
+    /// Has `query` called with the state. If the replica has ended, `query` is dropped.
     pub(super) fn query(&self, query: Query, linearizable: bool) {
-        let _ = self.requests.send(Request::Query {
-            query,
-            linearizable,
+        self.mailbox.send(if linearizable {
+            Message::Read(query)
+        } else {
+            Message::Peek(query)
         });
     }
 
@@ -145,48 +279,50 @@ impl Handle {
         votes: bool,
     ) -> BoxFuture<'_, Result<(), ApplyError>> {
         Box::pin(async move {
-            self.ask(|reply| Request::ChangeVoter(node, votes, reply))
+            self.ask(|reply| Message::ChangeVoter(node, votes, reply))
                 .await?
         })
     }
 
-    /// Goes on with these voters. Returns the number of commands that they have, and the earlier voters.
-    pub(super) fn force(
+    /// Goes on with these voters. Returns the number of commands that they have, and the earlier voters that are shut out.
+    pub(crate) fn force(
         &self,
         voters: BTreeSet<u32>,
-    ) -> BoxFuture<'_, Result<(u64, BTreeSet<u32>), ApplyError>> {
-        Box::pin(async move { self.ask(|reply| Request::Force(voters, reply)).await? })
+    ) -> BoxFuture<'_, Result<ForcedVoters, ApplyError>> {
+        Box::pin(async move { self.ask(|reply| Message::Force(voters, reply)).await? })
     }
 
     /// Writes a backup, and returns the number of commands in it.
     pub(super) fn backup(&self, path: PathBuf) -> BoxFuture<'_, io::Result<u64>> {
         Box::pin(async move {
-            self.ask(|reply| Request::Backup(path, reply))
+            self.ask(|reply| Message::Backup(path, reply))
                 .await
                 .map_err(io::Error::other)?
         })
     }
 
-    pub(super) fn status(&self) -> BoxFuture<'_, Result<Status, ApplyError>> {
-        Box::pin(self.ask(Request::Status))
+    pub(crate) fn status(&self) -> BoxFuture<'_, Result<Status, ApplyError>> {
+        Box::pin(self.ask(Message::Status))
     }
 
     async fn ask<T>(
         &self,
-        request: impl FnOnce(oneshot::Sender<T>) -> Request,
+        request: impl FnOnce(oneshot::Sender<T>) -> Message,
     ) -> Result<T, ApplyError> {
         let (reply, answer) = oneshot::channel();
-        // If the task has ended, so has the answer.
-        let _ = self.requests.send(request(reply));
+        self.mailbox.send(request(reply));
         answer
             .await
             .map_err(|_| ApplyError::Ended(self.why_ended()))
     }
 
-    pub(super) fn why_ended(&self) -> String {
-        self.end
-            .get()
-            .map_or("its task was ended", String::as_str)
-            .to_owned()
+    /// Returns why the replica has ended; `None` while it runs.
+    pub(crate) fn end(&self) -> Option<Stopped> {
+        self.end.get().cloned()
+    }
+
+    /// Returns why a reply was dropped.
+    pub(crate) fn why_ended(&self) -> Stopped {
+        self.end().unwrap_or(Stopped::NodeEnded)
     }
 }

@@ -44,7 +44,7 @@ const STAMP_SLACK: Duration = Duration::from_millis(500);
 static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
 
 /// The file of a replica's log.
-pub(super) struct LogFile {
+pub(crate) struct LogFile {
     path: PathBuf,
     /// The file and its identity; `None` until a whole log is written.
     file: Option<(File, u64)>,
@@ -318,7 +318,7 @@ mod tests {
     /// Runs a single replica, and returns its records from the last whole log on.
     fn records() -> Vec<Record> {
         let (config, now) = (Config::new(1, [1], 1), Duration::ZERO);
-        let mut replica = Replica::new(config, Log::default(), Nothing, now);
+        let mut replica = Replica::new(config, Log::default(), now);
         replica.on_members(now, &[1].into());
         let mut records = Vec::new();
         for command in [vec![1; 20], vec![2; 1500]] {
@@ -326,6 +326,7 @@ mod tests {
             while let Some(output) = replica.poll_output() {
                 match output {
                     Output::Send(message) => replica.on_message(now, 1, &message),
+                    Output::Apply(batch) => replica.on_applied(now, batch.run(&mut Nothing)),
                     Output::Compact(_) => replica.on_compacted::<()>(now, Ok(None)),
                     Output::Save { id, record } => {
                         records.retain(|_| !record.is_whole_log());

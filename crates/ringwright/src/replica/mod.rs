@@ -1,18 +1,19 @@
 //! Replicated state, which is the same on every node and durable once acknowledged.
 
 mod backup;
+mod callers;
 mod codec;
-mod direct;
 mod error;
 mod handle;
+mod hosted;
+mod jobs;
 mod log;
+mod message;
 mod metrics;
 mod open;
-mod parts;
 mod snapshots;
 mod state;
-mod task;
-mod ties;
+mod worker;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -30,14 +31,17 @@ pub use ringwright_replica::{Culprit, Failure, Obstacle, Status, Trust};
 use tokio::sync::{oneshot, watch};
 use tracing::Instrument;
 
+pub use crate::error::Waiting;
+use crate::error::list;
 use crate::{BoxFuture, Node, Term};
-pub(crate) use error::list;
-pub use error::{ApplyError, OpenError, Waiting};
-use handle::Handle;
-pub(crate) use handle::{Prepared, prepare};
+pub use error::{ApplyError, OpenError};
+pub(crate) use handle::{Handle, Parts, Prepared, prepare};
+pub(crate) use hosted::Hosted;
+pub(crate) use message::Message;
 use state::DynMachine;
+pub(crate) use state::RegistryState;
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
-pub(crate) use ties::{Pulse, Ties};
+pub(crate) use worker::Progress;
 
 /// Default timeout of commands and reads. After the loss of a node, a fast ring recovers in less than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -114,8 +118,11 @@ impl Node {
     /// # }
     /// ```
     ///
-    /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters at the cluster's first start, when one node's becomes that
-    /// of all. `docs/embedding/replicas.md` describes the guarantees and their cost.
+    /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters when the replica is created: one node's then becomes that
+    /// of all. On a node from a [`Builder`](crate::Builder), a majority of the voters creates it; on other nodes, that takes all voters.
+    /// `docs/embedding/replicas.md` describes the guarantees and their cost.
+    ///
+    /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is dropped, the replica is closed again.
     ///
     /// # Errors
     /// When awaited: an [`OpenError`], for example if there is no directory, or the replica runs already.
@@ -158,8 +165,12 @@ impl<S: Machine> Replication<S> {
         self
     }
 
-    /// Takes the initial state from a [backup](Replica::backup). Do this on one node, at the first start of a cluster whose replicas are
-    /// all empty. A node that joins a running cluster gets that one's state instead.
+    /// Creates the replica from a [backup](Replica::backup), if it doesn't exist yet. Give this setting to all nodes, or at least to a
+    /// majority: any majority without it could create an empty replica.
+    ///
+    /// The setting may stay in place. A node that has a log ignores it, and a node that joins a running replica gets that replica's state.
+    /// If the file is missing, this node still joins a running replica, but keeps the others from creating one. The cluster's fencing tokens
+    /// go on above those of the backup's cluster, even if the clocks are behind.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
         self.settings.backup = Some(backup.as_ref().to_owned());
         self
@@ -193,7 +204,7 @@ impl<S: Machine> Clone for Replica<S> {
 
 impl<S: Machine> fmt::Debug for Replica<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Replica").field(&self.0.name).finish()
+        self.0.fmt(f)
     }
 }
 
@@ -227,21 +238,25 @@ impl fmt::Display for Forced {
 
 impl<S: Machine> Replica<S> {
     /// Wraps the handle of a replica whose state is an `S`.
-    pub(crate) fn typed(handle: Arc<Handle>) -> Self {
+    fn typed(handle: Arc<Handle>) -> Self {
         Self(handle, PhantomData)
     }
 
     /// Applies a command on all replicas, once, and returns its reply when it is committed.
     ///
+    /// If the future is dropped, the command is applied once or never, as after [`ApplyError::Unknown`]. Later commands aren't affected.
+    ///
     /// # Errors
     /// [`ApplyError::Unavailable`] if it was not applied and never will be, [`ApplyError::Unknown`] if it may be. Both name the nodes
-    /// that were awaited.
+    /// that were awaited. [`ApplyError::effect`] tells the same for every error.
     pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
         self.issue(command, None).await
     }
 
     /// Like [`Replica::apply`], for a command that only a leader, or the owner of a shard, may issue. However late it arrives, it is never
     /// applied after the next owner's node has read or changed this replica.
+    ///
+    /// If the future is dropped, the command is applied once or never.
     ///
     /// # Errors
     /// [`ApplyError::Deposed`] if the term is over. Otherwise as [`Replica::apply`].
@@ -257,16 +272,18 @@ impl<S: Machine> Replica<S> {
         command: S::Command,
         fence: Option<Fence>,
     ) -> Result<S::Reply, ApplyError> {
-        let command = codec::encode(&command).ok_or(ApplyError::Unreadable)?;
+        let command = codec::encode(&command).ok_or(ApplyError::UnencodableCommand)?;
         let reply = self.0.apply(command, fence).await?;
-        postcard::from_bytes(&reply).map_err(|_| ApplyError::Unreadable)
+        postcard::from_bytes(&reply).map_err(|_| ApplyError::UnencodableReply)
     }
 
     /// Reads the state once this node has every command that was acknowledged before, on any node. While nothing changes, this asks a
     /// majority at most every 50 ms, and never waits for a disk.
     ///
+    /// Cancel safe. If the future is dropped, the closure may still run.
+    ///
     /// # Errors
-    /// [`ApplyError::Unavailable`] if no majority is reachable in time.
+    /// [`ApplyError::Unavailable`] if no majority serves in time.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -275,6 +292,8 @@ impl<S: Machine> Replica<S> {
     }
 
     /// Reads this node's copy, which may lag behind.
+    ///
+    /// Cancel safe. If the future is dropped, the closure may still run.
     ///
     /// # Errors
     /// [`ApplyError::Unavailable`] if the copy is damaged or being replaced, and isn't back in time.
@@ -287,6 +306,8 @@ impl<S: Machine> Replica<S> {
 
     /// Adds a voter. It must already run this program, and first has to catch up. Does nothing if it is a voter.
     ///
+    /// If the future is dropped, the change may still be made. The call may be repeated.
+    ///
     /// # Errors
     /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] if the replica has the
     /// cluster's voters, and this node isn't one: use [`Node::add_peer`].
@@ -295,6 +316,8 @@ impl<S: Machine> Replica<S> {
     }
 
     /// Removes a voter, for example because its machine is gone for good.
+    ///
+    /// If the future is dropped, the change may still be made. The call may be repeated.
     ///
     /// # Errors
     /// [`ApplyError::Unknown`] if the change wasn't committed in time; it may be later. [`ApplyError::Refused`] for the last voter, and
@@ -306,17 +329,19 @@ impl<S: Machine> Replica<S> {
     /// Goes on with these voters, after a majority is gone for good or too many logs are damaged. They take the most complete log on this
     /// ring. **Commands that only the missing logs had are lost**, and if the missing nodes still run elsewhere, so is all they do.
     ///
+    /// If the future is dropped, the replica may still be forced; [`Replica::status`] shows its voters.
+    ///
     /// # Errors
     /// [`ApplyError::Refused`] while a majority is there, or if one of the new voters isn't; [`ApplyError::Unknown`] after the timeout.
     pub async fn force(&self, voters: impl IntoIterator<Item = u32>) -> Result<Forced, ApplyError> {
-        let voters: BTreeSet<u32> = voters.into_iter().collect();
-        let (commands, earlier) = self.0.force(voters.clone()).await?;
-        let shut_out = &earlier - &voters;
+        let (commands, shut_out) = self.0.force(voters.into_iter().collect()).await?;
         Ok(Forced { commands, shut_out })
     }
 
     /// Writes this node's copy to a file for [`Replication::restore`], while commands go on. Returns the number of commands in it. To
     /// include all that were acknowledged on other nodes, call [`Replica::read`] first. It waits while the replica has no state.
+    ///
+    /// If the future is dropped, the file may still be written. It is either complete or not there.
     ///
     /// # Errors
     /// If the snapshot or the file can't be written, or the replica ends. An earlier file at this path then stays as it is.
@@ -324,7 +349,7 @@ impl<S: Machine> Replica<S> {
         self.0.backup(path.as_ref().to_owned()).await
     }
 
-    /// Returns the voters, who is awaited, how far each is, and what is wrong.
+    /// Returns the voters, who is awaited, how far each is, and what is wrong. Cancel safe.
     ///
     /// # Errors
     /// [`ApplyError::Ended`], with the reason.
@@ -333,6 +358,7 @@ impl<S: Machine> Replica<S> {
     }
 
     /// Returns the [status](Replica::status) in the text format of Prometheus, as gauges whose names begin with `ringwright_replica_`.
+    /// Cancel safe.
     ///
     /// # Errors
     /// [`ApplyError::Ended`], with the reason.
@@ -361,16 +387,8 @@ impl<S: Machine> Replica<S> {
         self.0.query(Box::new(query), linearizable);
         let result = answer
             .await
-            .map_err(|_| ApplyError::Ended(self.why_ended()))??;
+            .map_err(|_| ApplyError::Ended(self.0.why_ended()))??;
         // The closure's panic belongs to its caller, not to the replica's task.
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
-    }
-
-    pub(crate) fn why_ended(&self) -> String {
-        self.0.why_ended()
-    }
-
-    pub(crate) fn pulse(&self) -> watch::Receiver<Pulse> {
-        self.0.pulse.clone()
     }
 }

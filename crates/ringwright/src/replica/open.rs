@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use ringwright_replica::{Log, Trust};
 use tokio::time::sleep;
-use tracing::{error, warn};
+use tracing::{error, info, warn};
 
 use super::backup;
 use super::error::OpenError;
 use super::log::LogFile;
 use super::snapshots::Snapshots;
 use super::state::{DynMachine, Job};
+use crate::error::Stopped;
 use crate::files::{self, Lock};
 use crate::host;
 
@@ -21,9 +22,36 @@ use crate::host;
 const CLAIM_ATTEMPTS: u32 = 20;
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
-/// The extension of a file that says why the others have refused a log. Without it, that log would serve after each restart until it
-/// meets them again.
-pub(super) const STRANGER: &str = "stranger";
+/// The extension of a file that says why a log has lost its vote for good. Without it, that log would wait for a majority after each
+/// restart, and only learn the reason when it meets the other nodes again.
+const STOPPED: &str = "stopped";
+/// The reasons, as that file has them.
+const REASONS: [(&str, Stopped); 2] = [
+    ("retired\n", Stopped::Retired),
+    ("shut out\n", Stopped::ShutOut),
+];
+
+/// Keeps a log from being opened again, if it has stopped for a reason that lasts.
+pub(super) fn mark_stopped(log: &Path, why: &Stopped) -> io::Result<()> {
+    let Some((text, _)) = REASONS.iter().find(|(_, reason)| reason == why) else {
+        return Ok(());
+    };
+    let mark = log.with_extension(STOPPED);
+    files::replace(mark.parent().unwrap_or(&mark), &mark, text.as_bytes()).map(drop)
+}
+
+/// Returns why a log was stopped for good. If an operator has deleted the log since, its mark is removed.
+fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Stopped>> {
+    let mark = path.with_extension(STOPPED);
+    let text = files::read(&mark)?.unwrap_or_default();
+    let found = REASONS
+        .into_iter()
+        .find(|(word, _)| word.as_bytes() == text);
+    if found.is_some() && log.is_empty() {
+        return files::remove(&mark).map(|()| None);
+    }
+    Ok(found.map(|(_, why)| why))
+}
 
 /// The lock that says that a replica is in use. It is given up at once when the replica ends, while its last writes may take any time:
 /// those hold a second lock, for which the next replica waits.
@@ -48,6 +76,10 @@ pub(super) struct Opened {
     /// True if the first write must be the whole log.
     pub(super) needs_whole_log: bool,
     pub(super) snapshots: Snapshots,
+    /// The highest token of the cluster whose backup the state is from; 0 if it is from none.
+    pub(super) restored_token: u64,
+    /// True if the state should be from a backup, but that file is missing.
+    pub(super) lacks_backup: bool,
 }
 
 /// Returns the path of a replica's log. The name is percent-encoded, so that different names have different files.
@@ -122,37 +154,34 @@ pub(super) async fn open(
             file: None,
             needs_whole_log: false,
             snapshots: Snapshots::default(),
+            restored_token: 0,
+            lacks_backup: false,
         };
         if let Some((lock, directory, path)) = place {
-            opened
-                .read(&path, &lock)
-                .map_err(|error| OpenError::Store(directory, error))?;
-            if backup.is_some() && !opened.log.is_empty() {
-                return Err(OpenError::NotEmpty(path));
+            let failed = |error| OpenError::Store(directory.clone(), error);
+            let (file, log, trust) = LogFile::open(path.clone(), lock.clone()).map_err(failed)?;
+            if let Some(why) = read_mark(&path, &log).map_err(failed)? {
+                return Err(OpenError::Stopped(path, why));
             }
+            opened.inspect(file, log, trust, &lock).map_err(failed)?;
         }
+        // A replica that has a log was created long ago, from this backup or otherwise.
+        let backup = backup.filter(|_| opened.log.is_empty());
         opened.load(backup).map(|()| opened)
     });
     Ok((opened.await.map_err(OpenError::State)??, claim))
 }
 
 impl Opened {
-    fn read(&mut self, path: &Path, lock: &Lock) -> io::Result<()> {
-        let (file, mut log, trust) = LogFile::open(path.to_owned(), lock.clone())?;
-        let mark = path.with_extension(STRANGER);
-        if let Some(why) = files::read(&mark)?.filter(|it| !it.is_empty()) {
-            if !log.is_empty() {
-                let (path, why, mark) = (
-                    path.display(),
-                    String::from_utf8_lossy(&why),
-                    mark.display(),
-                );
-                return Err(io::Error::other(format!(
-                    "{path}: {why}. Delete its files to join the others, or only {mark} to go on from it"
-                )));
-            }
-            files::remove(&mark)?;
-        }
+    /// Takes the log as it was read, and finds its snapshot.
+    fn inspect(
+        &mut self,
+        file: LogFile,
+        mut log: Log,
+        trust: Trust,
+        lock: &Lock,
+    ) -> io::Result<()> {
+        let path = file.path();
         let (wanted, shown) = (log.snapshot().and_then(|(file, _)| file), path.display());
         self.snapshots = Snapshots::open(path, lock, wanted, trust == Trust::Damaged)?;
         let lost = match log.snapshot() {
@@ -175,7 +204,7 @@ impl Opened {
             );
         } else if trust == Trust::Copied {
             warn!(
-                "{shown} is a copy, perhaps an old one. This replica counts again once it has caught up with the others"
+                "{shown} is a copy, perhaps an old one. It counts as a new disk, and votes once it has caught up with the others"
             );
         }
         if lost.is_some() {
@@ -190,10 +219,14 @@ impl Opened {
         let state = &mut *self.state;
         // Without an entry, the next term begins with a first state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
-        match (backup, snapshot) {
-            (Some(path), _) => {
-                self.commands =
-                    backup::read(&path, state).map_err(|error| OpenError::Store(path, error))?;
+        let restored = backup
+            .as_deref()
+            .map(|path| restore(path, state))
+            .transpose()?;
+        self.lacks_backup = matches!(restored, Some(None));
+        match (restored.flatten(), snapshot) {
+            (Some(content), _) => {
+                (self.commands, self.restored_token) = (content.commands, content.token)
             }
             (None, Some((Some(id), commands))) => {
                 let slot = self.snapshots.get(id).expect("it was found");
@@ -219,6 +252,23 @@ impl Opened {
         self.stored = self.state.stored_index().map_err(OpenError::State)?;
         Ok(())
     }
+}
+
+/// Replaces the state by a backup; `None` if the file is missing.
+///
+/// That is no error, because a node may lose its disk long after the backup was deleted, and must still join its cluster.
+fn restore(path: &Path, state: &mut dyn DynMachine) -> Result<Option<backup::Content>, OpenError> {
+    let content =
+        backup::read(path, state).map_err(|error| OpenError::Store(path.into(), error))?;
+    let path = path.display();
+    if let Some(backup::Content { commands, .. }) = content {
+        info!("{path} has {commands} commands. It is restored unless the replica exists already");
+    } else {
+        error!(
+            "the backup {path} is missing. This node joins the replica if that exists, but doesn't create it"
+        );
+    }
+    Ok(content)
 }
 
 fn check_encoding(state: &mut dyn DynMachine) -> io::Result<()> {

@@ -20,7 +20,7 @@ const SYNC_BYTES: u64 = 2 << 20;
 pub(super) const BUFFER: usize = 128 << 10;
 
 /// The place of one snapshot.
-pub(super) enum Slot {
+pub(crate) enum Slot {
     Memory(RwLock<Vec<u8>>),
     File(
         PathBuf,
@@ -91,7 +91,7 @@ impl Read for Reader<'_> {
 }
 
 /// Fills a slot from its beginning.
-pub(super) struct Writer {
+pub(crate) struct Writer {
     pub(super) slot: Arc<Slot>,
     pub(super) len: u64,
     synced: u64,

@@ -4,10 +4,12 @@ use std::any::Any;
 use std::io::{self, Read, Write};
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
+use ringwright_cluster::{Command, Refusal, Registry};
 use ringwright_replica::{Compaction, Failure};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 
 use super::codec;
 
@@ -30,6 +32,9 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
 
     /// Applies a command. The result must depend only on the state and the command: not on a clock, randomness or the node. It must
     /// change nothing but the state, as commands are applied again after a restart, and to a copy for each snapshot.
+    ///
+    /// It runs on the tokio runtime that has opened the replica. A slow command holds up that runtime's thread and this node's copy, but
+    /// neither the node nor the other replicas.
     ///
     /// If it panics on a majority, all replicas undo and skip the command. Prefer errors in the reply: undoing takes as long as a start.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
@@ -65,6 +70,19 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     }
 }
 
+/// The cluster's registry as a state, so that its snapshots are written and read like those of a program.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RegistryState(pub(crate) Arc<Registry>);
+
+impl State for RegistryState {
+    type Command = Command;
+    type Reply = Result<(), Refusal>;
+
+    fn apply(&mut self, command: Command) -> Self::Reply {
+        Arc::make_mut(&mut self.0).apply(command)
+    }
+}
+
 /// A stored state of another version: see [`State::migrate`].
 pub struct Earlier<'a> {
     version: u32,
@@ -96,7 +114,7 @@ impl Earlier<'_> {
 
 /// State in a store of the program's own, such as a database. Replicate it as [`Stored`]; `examples/database.rs` has one on redb.
 ///
-/// The replica's log makes commands durable, so `apply` needn't wait for a disk, and shouldn't: it runs on tokio's runtime. After a
+/// The replica's log makes commands durable, so `apply` needn't wait for a disk, and shouldn't: it runs on your tokio runtime. After a
 /// crash, the store may be at any earlier command since the last [`Checkpoint::persist`].
 pub trait Storage: Send + 'static {
     /// A change.
@@ -402,8 +420,8 @@ pub(super) struct Applier {
     pub(super) stored: u64,
     /// True once a command could not be decoded.
     pub(super) is_unreadable: bool,
-    /// Why the last command has failed.
-    pub(super) failure: String,
+    /// Why the last command has failed, until that is reported.
+    pub(super) failure: Option<String>,
 }
 
 impl Applier {
@@ -412,7 +430,7 @@ impl Applier {
             state: Some(state),
             stored,
             is_unreadable: false,
-            failure: String::new(),
+            failure: None,
         }
     }
 }
@@ -436,7 +454,7 @@ impl ringwright_replica::State for Applier {
                 (text.unwrap_or("a panic").to_owned(), Failure::Panicked)
             }
         };
-        self.failure = text;
+        self.failure = Some(text);
         Err(failure)
     }
 

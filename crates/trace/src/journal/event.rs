@@ -38,6 +38,7 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
             EntryBody::new("ping", format!("pings the host of node {node}")).at(Detail::Inputs)
         }
         Output::Drain => EntryBody::new("drain", "discards the datagrams that wait in its socket"),
+        Output::Coordination(output) => super::coordination::output(output),
         Output::Left => EntryBody::new("left", "has sent its leave message").at(Detail::Groups),
     })
 }

@@ -6,7 +6,7 @@ use ringwright_totem::wire::Frame;
 
 use super::entry::{Detail, EntryBody};
 use super::frame::{frame_name, frame_sender, other_name};
-use super::resource;
+use super::{coordination, resource};
 
 pub(super) fn describe(input: &Input) -> EntryBody {
     match input {
@@ -22,15 +22,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
                 .at(Detail::Groups)
                 .with("followed", *is_followed)
         }
-        Input::Quorate(is_quorate) => {
-            let has = if *is_quorate { "a" } else { "no" };
-            EntryBody::new(
-                "quorate",
-                format!("the voters say that there is {has} quorum"),
-            )
-            .at(Detail::Groups)
-            .with("quorate", *is_quorate)
-        }
+        Input::Coordination(input) => coordination::input(input),
         Input::JoinGroup { pid, group } => {
             of_process("join", format!("process {pid} joins"), *pid, group).at(Detail::Groups)
         }

@@ -2,6 +2,7 @@
 //!
 //! [`story`] turns a journal into a sequence of events, each an `Entry`; all output about a journal is derived from these.
 
+mod coordination;
 mod entry;
 mod event;
 mod frame;

@@ -48,6 +48,15 @@ pub enum FaultKind {
     OldBackup,
     /// It crashes, and boots with its disk from another installation: an earlier run of the same test.
     ForeignDisk,
+    /// It crashes, and boots with an empty disk.
+    Wiped,
+    /// It boots with an empty disk. Halfway through, it boots with its old disk again. At the end, an operator wipes that disk.
+    OldDiskReturns,
+    /// It dies, and a machine with an empty disk and another address takes over its name and its program. Halfway through, the dead machine
+    /// boots again, and both run. At the end, an operator switches the new machine off, and wipes the old one.
+    Twin,
+    /// It is off, and its name leads to a machine of another installation, which runs the same program with the same key.
+    Neighbour,
     /// Its program is started again, and the old process only ends after a while. The test's closure is then called twice for each
     /// boot.
     SecondProcess,
@@ -86,6 +95,17 @@ impl FaultKind {
         Self::Resize,
     ];
 
+    /// Machines and disks that take the place of others.
+    pub const REPLACEMENTS: &[Self] = &[
+        Self::Wiped,
+        Self::OldDiskReturns,
+        Self::Twin,
+        Self::Neighbour,
+    ];
+
+    /// The kinds for which each host has a spare machine.
+    pub(super) const SPARE: &[Self] = &[Self::Twin, Self::Neighbour];
+
     /// The kinds during which their host is off.
     pub(super) const OFF: &[Self] = &[
         Self::Crash,
@@ -93,11 +113,24 @@ impl FaultKind {
         Self::LostEnd,
         Self::OldBackup,
         Self::ForeignDisk,
+        Self::Wiped,
+        Self::Neighbour,
     ];
 
     /// Such faults only hit a minority of the hosts.
     pub(super) fn loses_data(self) -> bool {
-        self != Self::Crash && Self::OFF.contains(&self)
+        self != Self::Crash && Self::OFF.contains(&self) || Self::REPLACEMENTS.contains(&self)
+    }
+
+    /// Returns the kinds of which a seed has one fault at most, if this is one of them.
+    pub(super) fn excludes(self) -> &'static [Self] {
+        match self {
+            Self::Resize => &[Self::Resize],
+            Self::OldDiskReturns | Self::Twin | Self::Neighbour => {
+                &[Self::OldDiskReturns, Self::Twin, Self::Neighbour]
+            }
+            _ => &[],
+        }
     }
 
     pub(super) fn hits_one_host(self) -> bool {
@@ -198,6 +231,19 @@ impl fmt::Display for Fault {
             FaultKind::ForeignDisk => {
                 write!(f, "{host} is off, and gets a disk of another installation")
             }
+            FaultKind::Wiped => write!(f, "{host} is off, and gets an empty disk"),
+            FaultKind::OldDiskReturns => write!(
+                f,
+                "{host} gets an empty disk, then its old disk, then an empty disk"
+            ),
+            FaultKind::Twin => write!(
+                f,
+                "an empty machine replaces {host}, which boots again halfway through"
+            ),
+            FaultKind::Neighbour => write!(
+                f,
+                "{host} is off, and its name leads to another installation"
+            ),
             FaultKind::SecondProcess => {
                 write!(f, "the new process on {host} runs beside the old one")
             }

@@ -101,7 +101,10 @@ impl Search {
     pub fn find(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) -> Option<Failure> {
         let command = seeds::test_command();
         let mut foreign = BTreeMap::new();
-        if self.kinds.contains(&FaultKind::ForeignDisk) {
+        if [FaultKind::ForeignDisk, FaultKind::Neighbour]
+            .iter()
+            .any(|it| self.kinds.contains(it))
+        {
             let mut earlier = Trial::new(u64::MAX, &[]);
             // Only its disks matter. A test that fails without faults does so again below.
             let _ = catch_unwind(AssertUnwindSafe(|| test(&mut earlier)));

@@ -1,6 +1,6 @@
 //! One run of a search: its world, its hosts and its faults.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
@@ -58,6 +58,8 @@ pub struct Trial {
     hosts: Hosts,
     names: Vec<String>,
     roster: Roster,
+    /// False until a fault boots a spare machine. turmoil starts each host once when it is added.
+    may_boot_spare: Rc<Cell<bool>>,
     rng: Rng,
 }
 
@@ -84,6 +86,7 @@ impl Trial {
             hosts,
             names: Vec::new(),
             roster: Roster::default(),
+            may_boot_spare: Rc::default(),
             rng,
         }
     }
@@ -127,7 +130,23 @@ impl Trial {
         name: &str,
         software: impl Fn() -> F + 'a,
     ) {
-        self.hosts.add(sim, name, software);
+        let software = Rc::new(software);
+        if self.kinds.iter().any(|it| FaultKind::SPARE.contains(it)) {
+            let (software, may_boot, spare) =
+                (software.clone(), self.may_boot_spare.clone(), spare(name));
+            self.hosts.add(sim, &spare, move || {
+                let program = may_boot.get().then(&*software);
+                async move {
+                    match program {
+                        Some(program) => program.await,
+                        None => Ok(()),
+                    }
+                }
+            });
+            self.hosts.disk(&spare).set_sync_time(self.sync_time);
+            self.hosts.system(&spare).set_alias(name, sim.lookup(spare));
+        }
+        self.hosts.add(sim, name, move || software());
         self.hosts.disk(name).set_sync_time(self.sync_time);
         self.names.push(name.to_owned());
         self.roster.0.borrow_mut().push(name.to_owned());
@@ -172,8 +191,10 @@ impl Trial {
         let mut edges: Vec<Duration> = edges.collect();
         edges.sort_unstable();
         edges.dedup();
+        let mut old_disk = None;
         for at in edges {
             pass(sim, at)?;
+            self.replace_machine(sim, at, &mut old_disk);
             self.change_hosts(sim, at);
             self.change_disks(at, &backups);
             self.change_links(sim, at);
@@ -226,10 +247,14 @@ impl Trial {
             let other = (*rng.pick(&others.collect::<Vec<_>>())).clone();
             let longest = Duration::from_millis(*rng.pick(&LENGTHS));
             let mut length = Duration::from_millis(1) + rng.duration(longest);
+            if self
+                .faults
+                .iter()
+                .any(|it| kind.excludes().contains(&it.kind))
+            {
+                continue;
+            }
             if kind == FaultKind::Resize {
-                if self.faults.iter().any(|it| it.kind == kind) {
-                    continue;
-                }
                 length = RESIZE_TIME;
             }
             self.faults.push(Fault {
@@ -251,6 +276,77 @@ impl Trial {
             .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
     }
 
+    /// Returns true if the faults that last at `at` keep the host at this place off.
+    fn is_off(&self, at: Duration, place: usize) -> bool {
+        let name = &self.names[place];
+        self.has(at, name, FaultKind::OFF)
+            || self.during(at).any(|it| match it.kind {
+                FaultKind::Blackout => true,
+                FaultKind::Resize => it
+                    .restarts(place, self.names.len())
+                    .iter()
+                    .any(|off: &Range<_>| off.contains(&at)),
+                FaultKind::Twin => it.hosts[0] == *name && at < it.middle(),
+                _ => false,
+            })
+    }
+
+    /// Takes the step that is due in the fault that exchanges a machine or a disk. `old_disk` puts back the disk that it has taken out.
+    fn replace_machine(
+        &self,
+        sim: &mut Sim<'_>,
+        at: Duration,
+        old_disk: &mut Option<Box<dyn FnOnce()>>,
+    ) {
+        use FaultKind as K;
+        let Some(fault) = self
+            .faults
+            .iter()
+            .find(|it| it.kind.excludes().contains(&K::Twin))
+        else {
+            return;
+        };
+        let (name, Range { start, end }) = (&*fault.hosts[0], &fault.time);
+        let (disk, spare) = (self.hosts.disk(name), spare(name));
+        if K::SPARE.contains(&fault.kind) && [*start, *end].contains(&at) {
+            let address = sim.lookup(if at == *start { &spare } else { name });
+            for other in self.names.iter().filter(|it| *it != name) {
+                self.hosts.system(other).set_alias(name, address);
+            }
+            sim.crash(&*spare);
+            if at == *start {
+                let files = self
+                    .foreign
+                    .get(name)
+                    .filter(|_| fault.kind == K::Neighbour);
+                self.hosts
+                    .disk(&spare)
+                    .restore(files.cloned().unwrap_or_default());
+                self.may_boot_spare.set(true);
+                sim.bounce(spare);
+            }
+        }
+        let change: Box<dyn FnOnce()> = match fault.kind {
+            K::OldDiskReturns if at == *start => {
+                Box::new(|| *old_disk = Some(Box::new(disk.take_out())))
+            }
+            K::OldDiskReturns if at == fault.middle() => {
+                old_disk.take().expect("the disk was taken out")
+            }
+            K::OldDiskReturns | K::Twin if at == *end => {
+                Box::new(|| disk.restore(Files::default()))
+            }
+            _ => return,
+        };
+        sim.crash(name);
+        change();
+        // If another fault has the host off, the host boots when that fault ends.
+        let place = self.names.iter().position(|it| it == name);
+        if place.is_some_and(|place| !self.is_off(just_before(at), place)) {
+            sim.bounce(name);
+        }
+    }
+
     /// Makes the hosts what the faults that last at `at` add up to.
     fn change_hosts(&self, sim: &mut Sim<'_>, at: Duration) {
         use FaultKind as K;
@@ -261,18 +357,7 @@ impl Trial {
         let listed = if is_small { Fault::kept(count) } else { count };
         self.roster.0.replace(self.names[..listed].to_vec());
         for (place, name) in self.names.iter().enumerate() {
-            let is_off = |at| {
-                let restarts = |it: &Fault| {
-                    it.restarts(place, count)
-                        .iter()
-                        .any(|off: &Range<_>| off.contains(&at))
-                };
-                self.has(at, name, K::OFF)
-                    || self
-                        .during(at)
-                        .any(|it| it.kind == K::Blackout || it.kind == K::Resize && restarts(it))
-            };
-            match (is_off(just_before(at)), is_off(at)) {
+            match (self.is_off(just_before(at), place), self.is_off(at, place)) {
                 (false, true) => sim.crash(&**name),
                 (true, false) => sim.bounce(&**name),
                 _ => {}
@@ -300,6 +385,7 @@ impl Trial {
             {
                 match fault.kind {
                     K::FlippedBit => disk.flip_bit(fault.seed),
+                    K::Wiped => disk.restore(Files::default()),
                     K::LostEnd => disk.lose_end(fault.seed),
                     K::OldBackup => disk.restore(backups[name].clone()),
                     K::ForeignDisk => {
@@ -337,6 +423,11 @@ impl Trial {
             }
         }
     }
+}
+
+/// Returns the name of a host's spare machine.
+fn spare(name: &str) -> String {
+    format!("{name}-spare")
 }
 
 fn just_before(at: Duration) -> Duration {

@@ -1,0 +1,138 @@
+//! Tells the nodes of one cluster from those of another, and a node's disk from the disk that it has replaced.
+//!
+//! Two installations may share a key, and a retired machine still has its node's id. So nodes that have an [`Identity`] append it to their
+//! pings and pongs, and no link comes up unless the two identities fit. Only ringwright's embedded nodes do this.
+//!
+//! | off | size | field |
+//! |---|---|---|
+//! | 0 | u64 | the sender's cluster; 0 while it has none |
+//! | 8 | u64 | the sender's disk |
+//! | 16 | u128 | the generation at which that disk got its vote; 0 if it has never had one |
+//! | 32 | u16 | the node that the packet is for |
+//! | 34 | u64 | 0, or the receiver's disk if that is retired |
+//!
+//! Numbers are in network byte order. These bytes begin at offset 30 of the packet.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use ringwright_map::VecMap;
+use ringwright_totem::{Instant, NodeId};
+
+use crate::DropReason;
+use crate::packet::PING_LEN;
+
+/// The offset of a badge: after a pong's number, for which a ping has zeros.
+const OFFSET: usize = PING_LEN + 4;
+/// A node without a cluster belongs to the first that answers it, until that cluster has been silent for this long.
+const ADOPTION_TIME: Duration = Duration::from_secs(10);
+
+/// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::Config::with_identity).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Identity {
+    /// The random number of its cluster; `None` until the node has joined or founded one.
+    pub cluster: Option<u64>,
+    /// The random number of its disk.
+    pub disk: u64,
+    /// When that disk got its vote, as a number that rises with each change of the voters; `None` if it has never had a vote.
+    pub generation: Option<u128>,
+    /// For each voter, the disk that has its vote, if any, and the generation of the last change to that. An earlier disk is retired.
+    pub voters: VecMap<NodeId, (Option<u64>, u128)>,
+}
+
+/// What a ping or a pong says about its sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Badge {
+    /// See [`Identity::cluster`].
+    pub(crate) cluster: Option<u64>,
+    /// See [`Identity::disk`].
+    pub(crate) disk: u64,
+    /// See [`Identity::generation`].
+    generation: Option<u128>,
+    /// The node that the packet is for.
+    pub(crate) to: u16,
+    /// The receiver's disk, if the packet is to tell it that it is retired.
+    pub(crate) retired: Option<u64>,
+}
+
+impl Badge {
+    /// Returns the badge of a node's packets, without their receiver.
+    pub(crate) fn new(identity: &Identity) -> Self {
+        Self {
+            cluster: identity.cluster,
+            disk: identity.disk,
+            generation: identity.generation,
+            to: 0,
+            retired: None,
+        }
+    }
+
+    /// Appends the badge to a ping or a pong that begins at `start`.
+    pub(crate) fn encode(&self, buffer: &mut Vec<u8>, start: usize) {
+        buffer.resize(start + OFFSET, 0);
+        buffer.extend_from_slice(&self.cluster.unwrap_or(0).to_be_bytes());
+        buffer.extend_from_slice(&self.disk.to_be_bytes());
+        buffer.extend_from_slice(&self.generation.unwrap_or(0).to_be_bytes());
+        buffer.extend_from_slice(&self.to.to_be_bytes());
+        buffer.extend_from_slice(&self.retired.unwrap_or(0).to_be_bytes());
+    }
+
+    /// Returns the badge of a ping or a pong; `None` if the packet has none.
+    pub(crate) fn decode(packet: &[u8]) -> Option<Self> {
+        let (cluster, rest) = packet.get(OFFSET..)?.split_first_chunk()?;
+        let (disk, rest) = rest.split_first_chunk()?;
+        let (generation, rest) = rest.split_first_chunk()?;
+        let (to, rest) = rest.split_first_chunk()?;
+        Some(Self {
+            cluster: Some(u64::from_be_bytes(*cluster)).filter(|it| *it != 0),
+            disk: u64::from_be_bytes(*disk),
+            generation: Some(u128::from_be_bytes(*generation)).filter(|it| *it != 0),
+            to: u16::from_be_bytes(*to),
+            retired: Some(u64::from_be_bytes(*rest.first_chunk()?)).filter(|it| *it != 0),
+        })
+    }
+}
+
+/// The cluster that a node without one is joining, and when that cluster last answered. Without this rule, such a node would link two
+/// clusters with each other.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Adoption(Option<(u64, Instant)>);
+
+impl Adoption {
+    /// A node of this cluster has answered at the address that this node has for it.
+    pub(crate) fn renew(&mut self, now: Instant, cluster: u64) {
+        self.0 = Some((cluster, now));
+    }
+
+    fn cluster(self, now: Instant) -> Option<u64> {
+        let (cluster, at) = self.0?;
+        (now - at < ADOPTION_TIME).then_some(cluster)
+    }
+}
+
+impl Identity {
+    /// Fails unless the sender of this badge, node `from`, may have a link to this node.
+    pub(crate) fn admit(
+        &self,
+        now: Instant,
+        adoption: Adoption,
+        from: NodeId,
+        badge: &Badge,
+    ) -> Result<(), DropReason> {
+        let clusters = self.cluster.or(adoption.cluster(now)).zip(badge.cluster);
+        if clusters.is_some_and(|(own, other)| own != other) {
+            return Err(DropReason::OtherCluster);
+        }
+        let voter = self
+            .voters
+            .get(&from)
+            .filter(|(disk, _)| *disk != Some(badge.disk));
+        let generations = voter
+            .map(|(_, generation)| *generation)
+            .zip(badge.generation);
+        if generations.is_some_and(|(latest, own)| latest > own) {
+            return Err(DropReason::Retired);
+        }
+        Ok(())
+    }
+}

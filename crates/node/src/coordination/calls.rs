@@ -1,0 +1,126 @@
+//! The calls that wait for a replica, and their deadlines.
+
+use alloc::collections::{BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use ringwright_replica::Replica;
+
+use super::io::{Outcome, Report};
+
+/// A longer timeout is as good as none, and might overflow a clock.
+pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(1 << 20);
+
+/// A call that changes a voter.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Change {
+    /// The number of the call.
+    pub(super) call: u64,
+    /// When the call fails.
+    pub(super) deadline: Duration,
+    /// The voter.
+    pub(super) node: u32,
+    /// True to add the voter, false to remove it.
+    pub(super) votes: bool,
+}
+
+/// A call that forces a replica to go on.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Force {
+    /// The number of the call.
+    pub(super) call: u64,
+    /// When the call fails.
+    pub(super) deadline: Duration,
+    /// The new voters.
+    pub(super) voters: BTreeSet<u32>,
+    /// The earlier voters that aren't among the new ones.
+    pub(super) shut_out: BTreeSet<u32>,
+    /// For the registry: the number of the command that tells it of the new voters, once that is issued.
+    pub(super) command: Option<u64>,
+}
+
+/// All calls have the same timeout, so each queue is in the order of its deadlines.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Calls {
+    /// The time after which a call fails.
+    timeout: Duration,
+    /// The numbers of the commands that were issued together, with their deadline.
+    pub(super) commands: VecDeque<(RangeInclusive<u64>, Duration)>,
+    /// The numbers of the linearizable reads, with their deadlines.
+    pub(super) reads: VecDeque<(u64, Duration)>,
+    /// The last read that the replica knows of. Later reads wait for this node's fences.
+    pub(super) started_read: u64,
+    /// The numbers of the reads that only wait for a state, with their deadlines.
+    pub(super) peeks: VecDeque<(u64, Duration)>,
+    /// The changes of voters.
+    pub(super) changes: Vec<Change>,
+    /// The calls that force the replica to go on.
+    pub(super) forces: Vec<Force>,
+}
+
+impl Calls {
+    pub(super) fn new(timeout: Duration) -> Self {
+        Self {
+            timeout: timeout.min(TIMEOUT_MAX),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the deadline of a call that is made now.
+    pub(super) fn deadline_from(&self, now: Duration) -> Duration {
+        now + self.timeout
+    }
+
+    /// Returns the first deadline.
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        let times = [
+            self.commands.front().map(|it| it.1),
+            self.reads.front().map(|it| it.1),
+            self.peeks.front().map(|it| it.1),
+            self.changes.first().map(|it| it.deadline),
+            self.forces.first().map(|it| it.deadline),
+        ];
+        times.into_iter().flatten().min()
+    }
+
+    /// Ends the calls whose time is over. `keeps_changes` is true if the cluster still wants the changes of voters.
+    pub(super) fn expire(
+        &mut self,
+        now: Duration,
+        replica: &mut Replica,
+        keeps_changes: bool,
+        mut report: impl FnMut(Report),
+    ) {
+        while let Some((numbers, _)) = self.commands.pop_front_if(|it| it.1 <= now) {
+            let first = replica.first_pending().max(*numbers.start());
+            for number in first..=*numbers.end() {
+                let is_withdrawn = replica.withdraw(number);
+                report(Report::CommandExpired {
+                    number,
+                    is_withdrawn,
+                });
+            }
+        }
+        for queue in [&mut self.reads, &mut self.peeks] {
+            while let Some((call, _)) = queue.pop_front_if(|it| it.1 <= now) {
+                report(Report::Call(call, Outcome::Unavailable));
+            }
+        }
+        let first_read = self.reads.front().map_or(u64::MAX, |it| it.0);
+        replica.retain_reads(|call| call >= first_read);
+        for change in self.changes.extract_if(.., |it| it.deadline <= now) {
+            if !keeps_changes {
+                replica.cancel_change(change.node);
+            }
+            let awaited = change.votes.then_some(change.node);
+            report(Report::Call(change.call, Outcome::Unknown(awaited)));
+        }
+        for force in self.forces.extract_if(.., |it| it.deadline <= now) {
+            report(Report::Call(force.call, Outcome::Unknown(None)));
+        }
+    }
+}

@@ -1,0 +1,448 @@
+//! This process's part in the cluster: it keeps the registry, brings it into line with the program's offers, and renews their lease.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem::{replace, take};
+use core::time::Duration;
+
+use ringwright_cluster::{
+    self as cluster, Command, CreatedReplica, Member, REPLICAS_MAX, Registry,
+};
+use ringwright_map::VecMap;
+use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
+
+use super::calls::{Force, TIMEOUT_MAX};
+use super::instance::{Fences, Instance, Outbox};
+use super::io::{ClusterInput, Output, Start, View};
+use super::wire::Topic;
+
+/// The number of times that a program says that it is alive within its [timeout](Start::hang_timeout).
+pub const HEARTBEATS: u32 = 4;
+/// A node that leaves waits this long for the others to take note. Otherwise they wait for its lease.
+const LEAVE_TIME: Duration = Duration::from_secs(2);
+/// An empty node that a cluster has called waits this long for a ring with that cluster. Callers repeat their calls until then.
+const CALL_TIME: Duration = Duration::from_secs(30);
+/// A majority waits this long for the other voters that run to open a new replica too. One of them may have a backup to restore.
+const CREATION_GRACE: Duration = Duration::from_secs(2);
+
+/// The registry as the state of its replica.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct RegistryState(pub(super) Arc<Registry>);
+
+impl State for RegistryState {
+    fn apply(&mut self, _: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure> {
+        // A newer version of this program has written the command.
+        let command = postcard::from_bytes(command).map_err(|_| Failure::Transient)?;
+        let reply = Arc::make_mut(&mut self.0).apply(command);
+        let reply = postcard::to_allocvec(&reply);
+        Ok(Some(reply.expect("serialization to a vector never fails")))
+    }
+}
+
+fn encode(command: &Command) -> Vec<u8> {
+    postcard::to_allocvec(command).expect("serialization to a vector never fails")
+}
+
+/// Issues the command that gives the registry the voters of each forcing call for which `is_due` holds, unless that was done before.
+pub(super) fn tell_forced_voters(registry: &mut Instance, is_due: impl Fn(&Force) -> bool) {
+    for force in &mut registry.calls.forces {
+        if force.command.is_none() && is_due(force) {
+            let command = encode(&Command::Force(force.voters.clone()));
+            force.command = Some(registry.replica.command(command));
+        }
+    }
+}
+
+/// Decides whether an empty node takes part in founding the cluster.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Founding {
+    /// Until when the node listens for an existing cluster; `None` afterwards.
+    listens_until: Option<Duration>,
+    /// True if the node needs no operator's request.
+    is_automatic: bool,
+    /// True while an operator asks for the cluster to be founded.
+    is_requested: bool,
+}
+
+impl Founding {
+    fn consent(&self) -> Consent {
+        match self {
+            Self {
+                listens_until: Some(_),
+                ..
+            } => Consent::Listening,
+            Self {
+                is_requested: true, ..
+            } => Consent::Requested,
+            Self {
+                is_automatic: true, ..
+            } => Consent::Given,
+            Self { .. } => Consent::OnRequest,
+        }
+    }
+}
+
+/// Notices that the program has stopped running.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct Watchdog {
+    /// The longest time from one heartbeat to the next.
+    patience: Duration,
+    /// When the last heartbeat came.
+    alive_at: Duration,
+    /// True while the program is taken to hang.
+    is_hung: bool,
+}
+
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Cluster {
+    /// This node's id.
+    me: u32,
+    /// This process, with its offers, its lease and its promises.
+    pub(super) member: Member,
+    /// The registry with all commands that its replica has applied.
+    pub(super) state: RegistryState,
+    /// The replica's applied index when `view` was last made current.
+    viewed_index: u64,
+    /// What the caller was last told.
+    pub(super) view: View,
+    /// The voters for the replicas that follow the cluster: the first voters, until the registry is current.
+    voters: BTreeSet<u32>,
+    /// The fences of the items that the program has.
+    pub(super) fences: Fences,
+    /// The end of the lease, as the caller was last told.
+    lease_end: Duration,
+    /// The number of the last command that this process has issued for itself.
+    last_command: u64,
+    /// The creations of replicas that are to be recorded, by name, each with the history whose record it replaces.
+    creations: VecMap<String, (Option<u64>, Creation)>,
+    /// When to look again at a replica that waits for the last voters before it is created.
+    creation_at: Option<Duration>,
+    /// See [`Start::records_replicas`].
+    pub(super) records_replicas: bool,
+    /// The time of day at this node's time zero.
+    zero_since_1970: Duration,
+    /// Whether an empty node takes part in founding the cluster.
+    founding: Founding,
+    /// Whether the program still runs.
+    watchdog: Watchdog,
+    /// Once the node is leaving: until when it waits for the others to take note.
+    leaves_at: Option<Duration>,
+    /// The first of all its deadlines, as of its last outputs.
+    pub(super) due: Option<Duration>,
+}
+
+impl Cluster {
+    /// Creates the cluster beside the registry's replica.
+    pub(super) fn new(now: Duration, me: u32, mut start: Start, registry: &mut Instance) -> Self {
+        start.profile.disk = registry
+            .replica
+            .identity()
+            .disk
+            .expect("a replica has a disk");
+        let hang_timeout = start.hang_timeout.min(TIMEOUT_MAX);
+        let founding = Founding {
+            listens_until: Some(now + start.listening_time),
+            is_automatic: start.profile.founds_by_itself,
+            is_requested: false,
+        };
+        registry.replica.set_consent(now, founding.consent());
+        Self {
+            me,
+            voters: start.profile.listed.clone(),
+            member: Member::new(now, me, start.nonce, start.profile),
+            state: RegistryState(Arc::new(start.registry)),
+            viewed_index: 0,
+            view: View::default(),
+            fences: Fences::new(),
+            lease_end: Duration::ZERO,
+            last_command: 0,
+            creations: VecMap::new(),
+            creation_at: None,
+            records_replicas: start.records_replicas,
+            zero_since_1970: start.since_1970.saturating_sub(now),
+            founding,
+            watchdog: Watchdog {
+                // The program may have run on for most of a period after its last heartbeat.
+                patience: hang_timeout + hang_timeout / HEARTBEATS,
+                alive_at: now,
+                is_hung: false,
+            },
+            leaves_at: None,
+            due: None,
+        }
+    }
+
+    pub(super) fn handle_input(&mut self, now: Duration, input: ClusterInput, outbox: &mut Outbox) {
+        match input {
+            ClusterInput::Offer {
+                group,
+                offer,
+                grace,
+            } if self.leaves_at.is_none() => {
+                self.member.offer(group, offer, grace);
+            }
+            // A node that is leaving takes on nothing. The coordinator handles a retirement.
+            ClusterInput::Offer { .. } | ClusterInput::Retired => {}
+            ClusterInput::Resign(group) => self.member.resign(&group),
+            ClusterInput::LetGo(token) => self.member.let_go(token),
+            ClusterInput::Data(data) => self.member.set_data(data),
+            ClusterInput::Key(key) => self.member.set_key(key),
+            ClusterInput::Alive => {
+                self.watchdog.alive_at = now;
+                self.set_hung(false, outbox);
+            }
+            ClusterInput::Found(is_requested) => self.founding.is_requested = is_requested,
+            ClusterInput::Called => self.founding.listens_until = Some(now + CALL_TIME),
+        }
+    }
+
+    fn set_hung(&mut self, is_hung: bool, outbox: &mut Outbox) {
+        if replace(&mut self.watchdog.is_hung, is_hung) != is_hung {
+            self.member.set_hung(is_hung);
+            outbox.outputs.push_back(Output::Hung(is_hung));
+        }
+    }
+
+    /// Returns when the program is taken to hang, if that would cost it something.
+    fn hangs_at(&self) -> Option<Duration> {
+        let watchdog = &self.watchdog;
+        let at = watchdog.alive_at + watchdog.patience;
+        (!watchdog.is_hung && self.member.has_offers()).then_some(at)
+    }
+
+    /// Handles the content of a datagram about a lease.
+    pub(super) fn on_datagram(&mut self, now: Duration, content: &[u8]) {
+        if let Ok((history, from, datagram)) = postcard::from_bytes::<(Option<u64>, _, _)>(content)
+            && history == self.view.identity.history
+        {
+            self.member.on_datagram(now, from, datagram);
+        }
+    }
+
+    /// Handles the deadlines that have passed. Returns true if the replicas that wait for their creation need another look.
+    pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) -> bool {
+        if self.hangs_at().is_some_and(|at| at <= now) {
+            self.set_hung(true, outbox);
+        }
+        self.member.on_timeout(now);
+        self.founding.listens_until.take_if(|at| *at <= now);
+        self.creation_at.take_if(|at| *at <= now).is_some()
+    }
+
+    /// Gives up all that this process owns, for good.
+    pub(super) fn leave(&mut self, now: Duration) {
+        self.member.leave();
+        self.leaves_at.get_or_insert(now + LEAVE_TIME);
+    }
+
+    /// Returns true if the node is leaving, and has no reason to wait any longer.
+    pub(super) fn has_left(&self, now: Duration) -> bool {
+        self.leaves_at
+            .is_some_and(|at| at <= now || self.member.has_left())
+    }
+
+    /// Ends the cluster at once, because the registry's replica has ended, or the node leaves.
+    pub(super) fn end(mut self, outbox: &mut Outbox) {
+        self.member.leave();
+        self.take_outputs(outbox);
+        if take(&mut self.view.is_quorate) && self.leaves_at.is_none() {
+            outbox.outputs.push_back(Output::Quorum(false));
+        }
+        self.view.is_current = false;
+        self.view.members.clear();
+        outbox.outputs.push_back(Output::View(Box::new(self.view)));
+    }
+
+    /// Looks at the registry's replica after its outputs. Returns true if the view has changed.
+    pub(super) fn update_view(
+        &mut self,
+        now: Duration,
+        registry: &Instance,
+        outbox: &mut Outbox,
+    ) -> bool {
+        let (replica, old) = (&registry.replica, &self.view);
+        let (members, is_current) = (replica.related_members(), registry.serves);
+        let voters = replica.voters().nodes();
+        let may_serve =
+            voters.intersection(&members).count() > voters.len() / 2 && registry.obstacle.is_none();
+        let is_quorate = is_current || old.is_quorate && may_serve;
+        let has_new_quorum = (is_quorate, &members) != (old.is_quorate, &old.members);
+        let has_new_state =
+            is_current && replace(&mut self.viewed_index, replica.applied()) != replica.applied();
+        let identity = replica.identity();
+        if !has_new_quorum
+            && !has_new_state
+            && is_current == old.is_current
+            && identity == old.identity
+        {
+            return false;
+        }
+        if is_current {
+            self.view.registry = self.state.0.clone();
+            self.voters = self.state.0.voters();
+            self.member
+                .on_registry(now, self.state.0.clone(), members.clone());
+        } else {
+            self.member.on_break();
+        }
+        let view = &mut self.view;
+        (
+            view.is_quorate,
+            view.is_current,
+            view.members,
+            view.identity,
+        ) = (is_quorate, is_current, members, identity);
+        outbox
+            .outputs
+            .push_back(Output::View(Box::new(view.clone())));
+        if has_new_quorum {
+            outbox.outputs.push_back(Output::Quorum(is_quorate));
+        }
+        true
+    }
+
+    /// Returns the voters that the replicas should have.
+    pub(super) fn voters(&self) -> &BTreeSet<u32> {
+        &self.voters
+    }
+
+    /// Tells a replica what the registry says about it: its voters, and the record of its creation.
+    pub(super) fn instruct(&self, now: Duration, instance: &mut Instance) {
+        let replica = &mut instance.replica;
+        if instance.follows_cluster {
+            replica.set_first_voters(now, &self.voters);
+            // While this node may have missed a change, it would undo that change.
+            replica.follow_voters(self.view.is_current.then_some(&self.voters));
+            for change in &instance.calls.changes {
+                replica.change_voter(change.node, change.votes);
+            }
+        }
+        if let Some(record) = self.view.registry.replicas().get(&instance.name) {
+            let voters = Voters::first(record.voters.iter().copied());
+            replica.set_creation(
+                now,
+                Creation {
+                    history: record.history,
+                    voters,
+                },
+            );
+        }
+    }
+
+    /// Notes the creation that one of the program's replicas proposes, if it is time to record that. Returns true if there is news.
+    pub(super) fn note_creation(&mut self, now: Duration, instance: &Instance) -> bool {
+        let replaces = instance.replica.recorded_history();
+        let has_room = replaces.is_some() || self.view.registry.replicas().len() < REPLICAS_MAX;
+        let Some(creation) = instance.replica.proposed_creation().filter(|_| has_room) else {
+            self.creations.remove(&instance.name);
+            return false;
+        };
+        let absent = creation.voters.iter().filter(|(_, it)| it.disk.is_none());
+        let has_latecomer = absent
+            .map(|(node, _)| node)
+            .any(|it| self.view.members.contains(&it));
+        let at = instance.members_since + CREATION_GRACE;
+        if now < at && has_latecomer {
+            self.creation_at = Some(self.creation_at.map_or(at, |other| other.min(at)));
+        } else {
+            self.creations
+                .insert(instance.name.clone(), (replaces, creation));
+        }
+        true
+    }
+
+    /// Issues the commands that the registry lacks, and passes on what the member has to say. Returns true if the registry's replica may
+    /// have new outputs.
+    pub(super) fn settle(
+        &mut self,
+        now: Duration,
+        registry: &mut Instance,
+        outbox: &mut Outbox,
+    ) -> bool {
+        // Terms end here before any command tells the others so.
+        self.take_outputs(outbox);
+        let before = registry.replica.last_command();
+        let has_new_consent = registry.replica.set_consent(now, self.founding.consent());
+        if self.view.is_current {
+            let voters = registry.replica.voters().nodes();
+            tell_forced_voters(registry, |force| force.voters == voters);
+            // Each command is derived from a registry that has all earlier ones, so none is issued twice.
+            if registry.replica.first_pending() > self.last_command {
+                for command in self.commands(now) {
+                    self.last_command = registry.replica.command(encode(&command));
+                }
+            }
+        }
+        let is_empty = self.view.identity.history.is_none();
+        let times = [
+            self.member.poll_timeout(now),
+            self.founding.listens_until.filter(|_| is_empty),
+            self.creation_at,
+            self.hangs_at(),
+            self.leaves_at,
+        ];
+        self.due = times.into_iter().flatten().min();
+        has_new_consent || registry.replica.last_command() > before
+    }
+
+    fn commands(&mut self, now: Duration) -> Vec<Command> {
+        let floor = (self.zero_since_1970 + now).as_micros();
+        let mut commands = self.member.commands(now, u64::try_from(floor).unwrap_or(0));
+        for (name, (replaces, creation)) in take(&mut self.creations) {
+            let replica = CreatedReplica {
+                history: creation.history,
+                voters: creation
+                    .voters
+                    .iter()
+                    .map(|(node, it)| (node, it.disk))
+                    .collect(),
+            };
+            commands.push(Command::CreateReplica {
+                name,
+                replaces,
+                replica,
+            });
+        }
+        commands
+    }
+
+    fn take_outputs(&mut self, outbox: &mut Outbox) {
+        while let Some(output) = self.member.poll_output() {
+            outbox.outputs.push_back(match output {
+                cluster::Output::Send(to, datagram) => {
+                    let content = (self.view.identity.history, self.me, datagram);
+                    let bytes = postcard::to_extend(&content, Topic::Leases.header());
+                    let bytes = bytes.expect("serialization to a vector never fails").into();
+                    Output::Transmit { to, bytes }
+                }
+                cluster::Output::Won { group, key, token } => {
+                    let name = [group.as_bytes(), &[0], &key].concat();
+                    let fence = Fence { name, token };
+                    let earlier = self.fences.insert(token, fence.clone());
+                    assert!(earlier.is_none(), "token {token} is won twice");
+                    Output::Won { group, key, fence }
+                }
+                cluster::Output::Recalled(token) => Output::Recalled(token),
+                cluster::Output::Lost(token, why) => {
+                    assert!(
+                        self.fences.remove(&token).is_some(),
+                        "token {token} was never won"
+                    );
+                    Output::Lost(token, why)
+                }
+            });
+        }
+        // The lease comes last, because the terms that are over mustn't get it.
+        let (until, length) = (self.member.valid_until(), self.member.lease());
+        if replace(&mut self.lease_end, until) != until {
+            outbox.outputs.push_back(Output::Lease { until, length });
+        }
+    }
+}

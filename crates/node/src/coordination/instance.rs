@@ -1,0 +1,390 @@
+//! One replica on this node: its protocol, its process group, and the calls that wait for it.
+
+use alloc::collections::{BTreeSet, VecDeque};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::mem::replace;
+use core::time::Duration;
+
+use bytes::Bytes;
+use ringwright_map::VecMap;
+use ringwright_replica::{self as replica, Fence, Obstacle, Replica, Trust};
+
+use super::calls::{Calls, Change, Force};
+use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
+use super::wire::{self, Reassembly, Topic};
+use crate::GroupName;
+
+/// Until all hellos have arrived, there always seems to be an obstacle. So only one that lasts this long counts.
+const OBSTACLE_TIME: Duration = Duration::from_secs(1);
+
+/// The fences of the items that this process has, by token.
+pub(super) type Fences = VecMap<u64, Fence>;
+
+/// The two queues that lead out of the coordinator.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Outbox {
+    /// For the caller.
+    pub(super) outputs: VecDeque<Output>,
+    /// For the ring. It is bounded by the callers' limit on pending commands, and emptied of messages when the ring breaks.
+    pub(super) ring: VecDeque<RingRequest>,
+}
+
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts")]
+pub(super) struct Instance {
+    /// This node's id.
+    me: u32,
+    /// The caller's number for the replica.
+    id: ReplicaId,
+    /// The replica's name, which is the same on all nodes.
+    pub(super) name: String,
+    /// The process group that orders its messages.
+    pub(super) group: GroupName,
+    /// The protocol.
+    pub(super) replica: Replica,
+    /// True if its voters are those of the cluster.
+    pub(super) follows_cluster: bool,
+    /// The nodes in the group.
+    pub(super) members: BTreeSet<u32>,
+    /// When `members` last changed.
+    pub(super) members_since: Duration,
+    /// The parts of long messages.
+    reassembly: Reassembly,
+    /// The calls that wait.
+    pub(super) calls: Calls,
+    /// The highest token whose fence was sent.
+    fence_token: u64,
+    /// The number of the command that carries that fence.
+    fence_command: u64,
+    /// True until a replica that was opened with a damaged log serves. Its state may be far too old to show.
+    is_damaged: bool,
+    /// True if the replica served after its last outputs.
+    pub(super) serves: bool,
+    /// The obstacle that was reported last.
+    pub(super) obstacle: Option<Obstacle>,
+    /// When to look for another obstacle.
+    obstacle_at: Option<Duration>,
+    /// True from a request for a backup until its snapshot is made.
+    wants_backup: bool,
+    /// The first of all its deadlines, as of its last outputs.
+    pub(super) due: Option<Duration>,
+}
+
+impl Instance {
+    pub(super) fn new(now: Duration, me: u32, id: ReplicaId, group: GroupName, open: Open) -> Self {
+        let replica = Replica::new(open.config.with_direct(true), open.log, now);
+        Self {
+            me,
+            id,
+            name: open.name,
+            group,
+            is_damaged: replica.status().trust == Trust::Damaged,
+            replica,
+            follows_cluster: open.follows_cluster,
+            members: BTreeSet::new(),
+            members_since: now,
+            reassembly: Reassembly::default(),
+            calls: Calls::new(open.timeout),
+            fence_token: 0,
+            fence_command: 0,
+            serves: false,
+            obstacle: None,
+            obstacle_at: None,
+            wants_backup: false,
+            due: None,
+        }
+    }
+
+    /// The ring has broken, or the group has changed. The members drop the messages that they have begun to receive.
+    pub(super) fn on_break(&mut self, now: Duration) {
+        self.replica.on_break();
+        self.reassembly = Reassembly::default();
+        self.obstacle_at = Some(now + OBSTACLE_TIME);
+    }
+
+    pub(super) fn on_members(&mut self, now: Duration, members: BTreeSet<u32>) {
+        self.on_break(now);
+        self.replica.on_members(now, &members);
+        if replace(&mut self.members, members) != self.members {
+            self.members_since = now;
+        }
+    }
+
+    pub(super) fn on_message(&mut self, now: Duration, from: u32, payload: &Bytes) {
+        if let Some(message) = self.reassembly.push(from, payload) {
+            self.replica.on_message(now, from, &message);
+        }
+        if !self.serves {
+            self.obstacle_at.get_or_insert(now + OBSTACLE_TIME);
+        }
+    }
+
+    pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) {
+        let mut report = |report| outbox.outputs.push_back(Output::Report(self.id, report));
+        self.replica.on_timeout(now);
+        self.calls
+            .expire(now, &mut self.replica, self.follows_cluster, &mut report);
+        if self.obstacle_at.take_if(|at| *at <= now).is_some() {
+            let obstacle = self.replica.obstacle();
+            if replace(&mut self.obstacle, obstacle) != obstacle && obstacle.is_some() {
+                report(Report::Obstacle);
+            }
+        }
+    }
+
+    pub(super) fn handle_input(
+        &mut self,
+        now: Duration,
+        input: ReplicaInput,
+        fences: &Fences,
+        outbox: &mut Outbox,
+    ) {
+        let deadline = self.calls.deadline_from(now);
+        match input {
+            ReplicaInput::Commands(commands) => {
+                self.send_fences(fences);
+                let first = self.replica.last_command() + 1;
+                for (payload, fence) in commands {
+                    match fence {
+                        Some(fence) => self.replica.command_as(fence, Some(payload)),
+                        None => self.replica.command(payload),
+                    };
+                }
+                let numbers = first..=self.replica.last_command();
+                self.calls.commands.push_back((numbers, deadline));
+            }
+            ReplicaInput::Read(call) => {
+                self.send_fences(fences);
+                self.calls.reads.push_back((call, deadline));
+            }
+            ReplicaInput::Peek(call) => self.calls.peeks.push_back((call, deadline)),
+            ReplicaInput::ChangeVoter { call, node, votes } => {
+                let change = Change {
+                    call,
+                    deadline,
+                    node,
+                    votes,
+                };
+                let result = self.change_voter(change);
+                self.refuse(call, result, outbox);
+            }
+            ReplicaInput::Force { call, voters } => {
+                let result = self.force(call, deadline, voters);
+                self.refuse(call, result, outbox);
+            }
+            ReplicaInput::Backup => {
+                self.wants_backup = true;
+                self.replica.request_backup();
+            }
+            ReplicaInput::Saved(id) => self.replica.on_saved(now, id),
+            ReplicaInput::Applied(applied) => self.replica.on_applied(now, *applied),
+            ReplicaInput::Compacted(file) => self.replica.on_compacted::<()>(now, Ok(file)),
+            ReplicaInput::CompactionFailed => {
+                self.wants_backup = false;
+                self.replica.cancel_backup();
+                self.replica.on_compacted(now, Err(()));
+            }
+            ReplicaInput::CompactionPostponed => self.replica.on_compacted(now, Err(())),
+            ReplicaInput::Loaded | ReplicaInput::RegistryLoaded(_) => {
+                self.replica.on_loaded(now, true)
+            }
+            ReplicaInput::LoadFailed => self.replica.on_loaded(now, false),
+            ReplicaInput::PartRead(part, bytes) => self.replica.on_part_read(part, bytes),
+            ReplicaInput::PartWritten(is_written) => self.replica.on_part_written(now, is_written),
+            ReplicaInput::FileDamaged(file) => self.replica.on_file_damaged(file),
+        }
+    }
+
+    fn refuse(&self, call: u64, result: Result<(), Refusal>, outbox: &mut Outbox) {
+        if let Err(refusal) = result {
+            self.report(Report::Call(call, Outcome::Refused(refusal)), outbox);
+        }
+    }
+
+    pub(super) fn report(&self, report: Report, outbox: &mut Outbox) {
+        outbox.outputs.push_back(Output::Report(self.id, report));
+    }
+
+    /// Sends the fences of the items that this process has won since the last call, ahead of the program's next command or read.
+    fn send_fences(&mut self, fences: &Fences) {
+        for (token, fence) in fences.range(self.fence_token + 1..) {
+            self.fence_command = self.replica.command_as(fence.clone(), None);
+            self.fence_token = *token;
+        }
+    }
+
+    fn change_voter(&mut self, change: Change) -> Result<(), Refusal> {
+        if !change.votes && self.replica.voters().nodes() == [change.node].into() {
+            return Err(Refusal::NoVoter);
+        }
+        self.replica.change_voter(change.node, change.votes);
+        self.calls.changes.push(change);
+        Ok(())
+    }
+
+    fn force(
+        &mut self,
+        call: u64,
+        deadline: Duration,
+        voters: BTreeSet<u32>,
+    ) -> Result<(), Refusal> {
+        let status = self.replica.status();
+        if status.obstacle.is_none() {
+            return Err(Refusal::HasMajority);
+        }
+        self.await_forced(call, deadline, voters.clone(), &status.voters)?;
+        self.replica.force(voters);
+        Ok(())
+    }
+
+    /// Lets a call wait until these voters serve in place of the `earlier` ones.
+    pub(super) fn await_forced(
+        &mut self,
+        call: u64,
+        deadline: Duration,
+        voters: BTreeSet<u32>,
+        earlier: &BTreeSet<u32>,
+    ) -> Result<(), Refusal> {
+        let absent = &voters - &self.replica.related_members();
+        if voters.is_empty() {
+            return Err(Refusal::NoVoter);
+        }
+        if !absent.is_empty() {
+            return Err(Refusal::Absent(absent));
+        }
+        self.calls.forces.push(Force {
+            call,
+            deadline,
+            shut_out: earlier - &voters,
+            voters,
+            command: None,
+        });
+        Ok(())
+    }
+
+    /// Returns the replica's next output that isn't a message. Messages go to the outbox.
+    pub(super) fn poll_output(
+        &mut self,
+        now: Duration,
+        outbox: &mut Outbox,
+    ) -> Option<replica::Output> {
+        loop {
+            let Some(output) = self.replica.poll_output() else {
+                if self.start_reads(now) {
+                    continue;
+                }
+                return None;
+            };
+            match output {
+                replica::Output::Send(message) => wire::split(message, |payload| {
+                    let request = RingRequest::Multicast(self.group.clone(), payload);
+                    outbox.ring.push_back(request);
+                }),
+                replica::Output::SendDirect(message) => self.send_direct(&message, outbox),
+                replica::Output::Read(call) => {
+                    let reads = &mut self.calls.reads;
+                    // The read may have timed out meanwhile.
+                    if let Ok(at) = reads.binary_search_by_key(&call, |it| it.0) {
+                        reads.remove(at);
+                        return Some(output);
+                    }
+                }
+                replica::Output::Voters(ref voters) => {
+                    let is_done = |change: &mut Change| match voters.get(change.node) {
+                        Some(voter) => change.votes && voter.disk.is_some(),
+                        None => !change.votes,
+                    };
+                    let done: Vec<_> = self.calls.changes.extract_if(.., is_done).collect();
+                    for change in done {
+                        self.report(Report::Call(change.call, Outcome::Changed), outbox);
+                    }
+                    return Some(output);
+                }
+                replica::Output::Diverged => {
+                    // The fences that were under way are lost.
+                    self.fence_token = 0;
+                    return Some(output);
+                }
+                output => return Some(output),
+            }
+        }
+    }
+
+    fn send_direct(&self, message: &[u8], outbox: &mut Outbox) {
+        let head = postcard::to_extend(&(self.me, self.group.as_bytes()), Topic::Replicas.header());
+        let head = head.expect("serialization to a vector never fails");
+        let bytes = Bytes::from([&head, message].concat());
+        for &to in self.members.iter().filter(|node| **node != self.me) {
+            let bytes = bytes.clone();
+            outbox.outputs.push_back(Output::Transmit { to, bytes });
+        }
+    }
+
+    /// Passes on the reads that have waited for this node's fences. Returns true if there were any.
+    fn start_reads(&mut self, now: Duration) -> bool {
+        let calls = &mut self.calls;
+        let last = calls.reads.back().map_or(0, |it| it.0);
+        if last <= calls.started_read || self.replica.first_pending() <= self.fence_command {
+            return false;
+        }
+        let started = replace(&mut calls.started_read, last);
+        let first = calls.reads.partition_point(|it| it.0 <= started);
+        for (call, _) in calls.reads.range(first..) {
+            self.replica.read(now, *call);
+        }
+        true
+    }
+
+    /// Answers the calls that only waited for the replica's condition, and finds the next deadline. Call this after its last output.
+    pub(super) fn settle(&mut self, outbox: &mut Outbox) {
+        let serves = self.replica.serves();
+        if replace(&mut self.serves, serves) != serves {
+            self.report(Report::Serves(serves), outbox);
+        }
+        if serves {
+            (self.is_damaged, self.obstacle, self.obstacle_at) = (false, None, None);
+        }
+        let first_pending = self.replica.first_pending();
+        let commands = &mut self.calls.commands;
+        while commands
+            .pop_front_if(|it| *it.0.end() < first_pending)
+            .is_some()
+        {}
+        if self.replica.has_state() && !self.is_damaged {
+            let read = |(call, _)| Output::Replica(self.id, replica::Output::Read(call));
+            outbox.outputs.extend(self.calls.peeks.drain(..).map(read));
+        }
+        if self.wants_backup
+            && let Some((file, commands)) = self.replica.take_backup()
+        {
+            self.wants_backup = false;
+            self.report(Report::Backup(file, commands), outbox);
+        }
+        if serves && !self.calls.forces.is_empty() {
+            self.answer_forces(outbox);
+        }
+        let times = [
+            self.replica.poll_timeout(),
+            self.calls.deadline(),
+            self.obstacle_at,
+        ];
+        self.due = times.into_iter().flatten().min();
+    }
+
+    fn answer_forces(&mut self, outbox: &mut Outbox) {
+        let (status, first_pending) = (self.replica.status(), self.replica.first_pending());
+        let is_done = |force: &mut Force| match force.command {
+            Some(number) => number < first_pending,
+            // The registry has to be told of the new voters first.
+            None => self.id != ReplicaId::REGISTRY && force.voters == status.voters,
+        };
+        for force in self.calls.forces.extract_if(.., is_done) {
+            let (commands, shut_out) = (status.commands, force.shut_out);
+            let report = Report::Call(force.call, Outcome::Forced { commands, shut_out });
+            outbox.outputs.push_back(Output::Report(self.id, report));
+        }
+    }
+}

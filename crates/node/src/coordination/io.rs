@@ -1,0 +1,293 @@
+//! Inputs and outputs of the coordinator.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+use ringwright_cluster::{Loss, Offer, Profile, Registry};
+use ringwright_replica::{self as replica, Applied, Fence, File, Identity, Log, Part};
+
+use crate::GroupName;
+
+/// Names one of a node's replicas. The caller chooses the numbers, and never uses one twice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct ReplicaId(pub u64);
+
+impl ReplicaId {
+    /// The replica that holds the cluster's [`Registry`]. The coordinator applies its commands itself.
+    pub const REGISTRY: Self = Self(0);
+}
+
+/// A call of the program, or the end of some work that an [`Output`] has asked for.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Input {
+    /// Starts this node's part in the cluster of voters, leaders and shards. Rejected the second time.
+    Start(Box<Start>),
+    /// Starts one of the program's replicas. Rejected if a replica of that name runs.
+    Open(ReplicaId, Box<Open>),
+    /// Ends a replica. Its calls get no further answers.
+    Close(ReplicaId),
+    /// Input for a replica; ignored if the replica has ended.
+    Replica(ReplicaId, ReplicaInput),
+    /// Input for the cluster; ignored unless that is running.
+    Cluster(ClusterInput),
+}
+
+/// A replica as its files have it, and its settings.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Open {
+    /// The name, which is the same on all nodes.
+    pub name: String,
+    /// The stored log.
+    pub log: Log,
+    /// The protocol's settings, with the first voters.
+    pub config: replica::Config,
+    /// True if the replica takes the voters of the cluster, in place of the first voters in `config`.
+    pub follows_cluster: bool,
+    /// The time after which its calls fail.
+    pub timeout: Duration,
+    /// The highest token of the cluster from whose backup the initial state comes; 0 without a backup.
+    pub restored_token: u64,
+}
+
+/// All that the cluster starts from.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Start {
+    /// The registry's replica.
+    pub replica: Open,
+    /// The registry as it is in the snapshot of that replica's log, or the initial one.
+    pub registry: Registry,
+    /// What this process tells the others. The coordinator fills in the disk.
+    pub profile: Profile,
+    /// A random number that tells this process from earlier ones.
+    pub nonce: u64,
+    /// The time of day, from which tokens begin.
+    pub since_1970: Duration,
+    /// How long an empty node listens for an existing cluster before it takes part in founding one.
+    pub listening_time: Duration,
+    /// The time without [`ClusterInput::Alive`] after which the program is taken to hang.
+    pub hang_timeout: Duration,
+    /// True if the registry records the creation of the program's replicas, so that a majority can create one.
+    pub records_replicas: bool,
+}
+
+/// Input for one replica. The caller numbers its calls in ascending order.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum ReplicaInput {
+    /// Issues commands, each with its fence if it has one. They get consecutive numbers, which end with
+    /// [`Replica::last_command`](replica::Replica::last_command).
+    Commands(Vec<(Vec<u8>, Option<Fence>)>),
+    /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
+    Read(u64),
+    /// The same as soon as the replica has any state that may be shown.
+    Peek(u64),
+    /// Adds or removes a voter of a replica that has voters of its own.
+    ChangeVoter {
+        /// The number of the call.
+        call: u64,
+        /// The voter.
+        node: u32,
+        /// True to add the voter, false to remove it.
+        votes: bool,
+    },
+    /// Lets these voters go on without a majority of the earlier ones.
+    Force {
+        /// The number of the call.
+        call: u64,
+        /// The new voters.
+        voters: BTreeSet<u32>,
+    },
+    /// Requests [`Report::Backup`]. A snapshot that fails cancels the request.
+    Backup,
+    /// All records up to this one are stored.
+    Saved(u64),
+    /// A [`replica::Output::Apply`] is done.
+    Applied(Box<Applied>),
+    /// A snapshot is made, and this is its file if it needs one.
+    Compacted(Option<File>),
+    /// A snapshot couldn't be made.
+    CompactionFailed,
+    /// A snapshot can't be made yet. Unlike a failure, this cancels no backup.
+    CompactionPostponed,
+    /// A [`replica::Output::Load`] of the program's state is done.
+    Loaded,
+    /// A [`replica::Output::Load`] of the registry is done, and this is the content of the file.
+    RegistryLoaded(Box<Registry>),
+    /// The file of a [`replica::Output::Load`] is damaged.
+    LoadFailed,
+    /// These are the bytes of a [`replica::Output::ReadPart`].
+    PartRead(Part, Bytes),
+    /// A [`replica::Output::WritePart`] is done; false if it has failed.
+    PartWritten(bool),
+    /// A snapshot's file is damaged.
+    FileDamaged(File),
+}
+
+/// Input for this process's part in the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum ClusterInput {
+    /// Offers to own items of a group, in place of an earlier offer.
+    Offer {
+        /// The leadership or the assignment.
+        group: String,
+        /// The items.
+        offer: Offer,
+        /// The time that the program has to let go of an item that is recalled.
+        grace: Duration,
+    },
+    /// Withdraws the offer in a group, and lets go of its items.
+    Resign(String),
+    /// The program no longer uses the item with this token.
+    LetGo(u64),
+    /// Replaces the program's own data, which all members see.
+    Data(Vec<u8>),
+    /// The node's newest key has this fingerprint.
+    Key(u32),
+    /// The program still runs. It says so [`HEARTBEATS`](super::HEARTBEATS) times within [`Start::hang_timeout`].
+    Alive,
+    /// An operator asks for the cluster to be founded (true), or no longer does (false).
+    Found(bool),
+    /// A node of an existing cluster is looking for this node, which therefore mustn't found one.
+    Called,
+    /// A node of the cluster says that this node's disk is retired.
+    Retired,
+}
+
+/// Something that the caller must do, or may want to know, in order.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Output {
+    /// Send a datagram past the ring. It may be lost. A node turns this into its own output.
+    Transmit {
+        /// The receiver.
+        to: u32,
+        /// The datagram.
+        bytes: Bytes,
+    },
+    /// The members have changed, and have a majority of the voters (true) or lack it. A node turns this into its own event.
+    Quorum(bool),
+    /// An output of a replica's protocol, other than messages. After [`replica::Output::Stop`], the replica has ended.
+    Replica(ReplicaId, replica::Output),
+    /// News about a replica.
+    Report(ReplicaId, Report),
+    /// Write this registry to a snapshot's file, and answer as for [`replica::Output::Compact`].
+    SaveRegistry(Arc<Registry>),
+    /// The program may use an item, until the lease ends or the item is lost. Tokens come in ascending order.
+    Won {
+        /// The item's group.
+        group: String,
+        /// The item's name within the group.
+        key: Vec<u8>,
+        /// The fence for the owner's commands, with the token.
+        fence: Fence,
+    },
+    /// The item with this token is to go elsewhere: answer with [`ClusterInput::LetGo`].
+    Recalled(u64),
+    /// The program must no longer use the item with this token.
+    Lost(u64, Loss),
+    /// The lease on all items that the program has at this point of the outputs.
+    Lease {
+        /// When the lease ends.
+        until: Duration,
+        /// The length of the leases that this process asks for.
+        length: Duration,
+    },
+    /// The program hangs (true), or runs again (false).
+    Hung(bool),
+    /// What this node knows of its cluster has changed.
+    View(Box<View>),
+}
+
+/// News about a replica.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Report {
+    /// It has begun (true) or ceased (false) to take commands.
+    Serves(bool),
+    /// An obstacle has kept it from serving for a while. Its status names the obstacle.
+    Obstacle,
+    /// The time for this command is over. Unless it is withdrawn, it may still be applied, and then gets its answer.
+    CommandExpired {
+        /// The number of the command.
+        number: u64,
+        /// True if the command will never be applied.
+        is_withdrawn: bool,
+    },
+    /// A call has ended; a read only ends this way if it fails.
+    Call(u64, Outcome),
+    /// This snapshot, with this number of commands, is the backup that was requested.
+    Backup(File, u64),
+}
+
+/// How a call has ended.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Outcome {
+    /// The change of the voters is committed.
+    Changed,
+    /// The forced voters serve.
+    Forced {
+        /// The number of commands that they have.
+        commands: u64,
+        /// The earlier voters that are no longer among them.
+        shut_out: BTreeSet<u32>,
+    },
+    /// The time is over, and nothing was changed.
+    Unavailable,
+    /// The time is over, and the change may still come about. The call has waited for this node in particular, if there is one.
+    Unknown(Option<u32>),
+    /// The call makes no sense, and nothing was changed.
+    Refused(Refusal),
+}
+
+/// Why a call about a replica's voters makes no sense.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum Refusal {
+    /// The replica has the cluster's voters.
+    FollowsCluster,
+    /// The replica would have no voter.
+    NoVoter,
+    /// A majority is there, so nothing has to be forced.
+    HasMajority,
+    /// These nodes would be voters, but don't run the replica on this ring.
+    Absent(BTreeSet<u32>),
+}
+
+/// What a node knows of its cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct View {
+    /// True if a majority of the voters is present and agrees. While the members change, it keeps its value.
+    pub is_quorate: bool,
+    /// True if `registry` has all that was committed when the members last changed.
+    pub is_current: bool,
+    /// The nodes of this cluster that are in touch with this node.
+    pub members: BTreeSet<u32>,
+    /// The registry as it was when it was last current.
+    pub registry: Arc<Registry>,
+    /// The identities of the cluster and of this node's disk.
+    pub identity: Identity,
+}
+
+/// A request to the ring. Requests take effect in their order.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub enum RingRequest {
+    /// Join a replica's group.
+    Join(GroupName),
+    /// Leave a replica's group.
+    Leave(GroupName),
+    /// Send a message to a replica's group, including this node.
+    Multicast(GroupName, Bytes),
+}

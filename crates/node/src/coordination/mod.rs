@@ -1,0 +1,513 @@
+//! **Internal to ringwright: any release may change it.**
+//!
+//! Joins the ring with replicated state, the registry of voters, and the leases of leaders and shards.
+//!
+//! ```text
+//!            ordered messages              commands              offers, leases
+//!   ring ◄─────────────────────► replica ◄──────────► registry ◄──────────────► the program's leaderships and shards
+//!     ▲                        of the registry           │ voters, creations, fences
+//!     └────────────────────────► the program's replicas ◄┘──── batches of commands ───► the program's states
+//! ```
+//!
+//! The [`Coordinator`] never calls the program, and touches no file. It returns that work as [`Output`]s, and goes on acknowledging
+//! entries and renewing leases until the results come back as [`Input`]s. A [`Node`](crate::Node) connects it to its ring. The exhaustive
+//! check connects it to a model of the ring.
+
+mod calls;
+mod cluster;
+mod instance;
+mod io;
+mod wire;
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::sync::Arc;
+use core::mem::take;
+use core::time::Duration;
+
+use bytes::Bytes;
+pub use ringwright_cluster as registry;
+use ringwright_map::VecMap;
+pub use ringwright_replica as replica;
+use ringwright_replica::{Obstacle, Replica, Status, Stop};
+use ringwright_totem::Rejected;
+use ringwright_totem::group::JoinError;
+
+use crate::GroupName;
+use cluster::Cluster;
+pub use cluster::HEARTBEATS;
+use instance::{Fences, Instance, Outbox};
+pub use io::{
+    ClusterInput, Input, Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report,
+    RingRequest, Start, View,
+};
+pub use wire::{Topic, is_direct};
+
+/// The process id with which replicas join their groups.
+pub(crate) const PID: u32 = 0x7270;
+
+/// Returns the process group of the replica with this name; `None` if the name is too long.
+pub fn group_name(replica: &str) -> Option<GroupName> {
+    GroupName::try_from(&*format!("ringwright.replica.{replica}")).ok()
+}
+
+/// How far the node has got with leaving.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+enum Leaving {
+    /// Nobody has asked the node to leave.
+    No,
+    /// The cluster tells the others that this process owns nothing any more.
+    Resigning,
+    /// The cluster has ended, and the node hasn't been told yet.
+    Resigned,
+    /// The node has been told, and leaves the ring.
+    Done,
+}
+
+/// The replicas, leaders and shards of one node. Drain [`Coordinator::poll_output`] after each call. Times are relative to any fixed
+/// moment.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Coordinator {
+    /// This node's id.
+    me: u32,
+    /// The replicas that run, the registry's included.
+    replicas: VecMap<ReplicaId, Instance>,
+    /// The replica of each process group.
+    groups: VecMap<GroupName, ReplicaId>,
+    /// `None` before the cluster has started, and after it has ended.
+    cluster: Option<Cluster>,
+    /// The highest token of the backups that were restored, for a cluster that starts later.
+    restored_token: u64,
+    /// The replicas that may have outputs.
+    touched: BTreeSet<ReplicaId>,
+    /// True if the cluster may have outputs.
+    is_cluster_touched: bool,
+    /// How far the node has got with leaving.
+    leaving: Leaving,
+    /// The outputs, and the requests to the ring.
+    outbox: Outbox,
+}
+
+impl Coordinator {
+    /// Creates the coordinator of node `me`, without any replica.
+    pub fn new(me: u32) -> Self {
+        Self {
+            me,
+            replicas: VecMap::new(),
+            groups: VecMap::new(),
+            cluster: None,
+            restored_token: 0,
+            touched: BTreeSet::new(),
+            is_cluster_touched: false,
+            leaving: Leaving::No,
+            outbox: Outbox::default(),
+        }
+    }
+
+    /// Handles an input.
+    ///
+    /// # Errors
+    /// If a replica can't be opened, because its name or number is in use, or the node is leaving. Nothing has changed then.
+    pub fn handle_input(&mut self, now: Duration, input: Input) -> Result<(), Rejected> {
+        match input {
+            Input::Start(start) => self.start(now, *start)?,
+            Input::Open(id, open) => self.open(now, id, *open)?,
+            Input::Close(id) => self.close(id),
+            Input::Replica(id, input) => self.on_replica_input(now, id, input),
+            Input::Cluster(ClusterInput::Retired) if self.cluster.is_some() => {
+                self.stop(ReplicaId::REGISTRY, Stop::Retired);
+            }
+            Input::Cluster(input) => {
+                if let Some(cluster) = &mut self.cluster {
+                    cluster.handle_input(now, input, &mut self.outbox);
+                    self.is_cluster_touched = true;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn start(&mut self, now: Duration, start: Start) -> Result<(), Rejected> {
+        self.open(now, ReplicaId::REGISTRY, start.replica.clone())?;
+        let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
+        let mut cluster = Cluster::new(now, self.me, start, registry.expect("it was just opened"));
+        cluster.member.on_restore(self.restored_token);
+        self.cluster = Some(cluster);
+        Ok(())
+    }
+
+    fn open(&mut self, now: Duration, id: ReplicaId, mut open: Open) -> Result<(), Rejected> {
+        if self.leaving != Leaving::No {
+            return Err(Rejected::Leaving);
+        }
+        let len = open.name.len();
+        let group = group_name(&open.name).ok_or(Rejected::TooLong { len })?;
+        if self.groups.contains_key(&group) || self.replicas.contains_key(&id) {
+            return Err(Rejected::Join(JoinError::AlreadyIn));
+        }
+        // The ring allows a node this many memberships, and its programs need some too.
+        if self.replicas.len() == registry::REPLICAS_MAX / 2 {
+            return Err(Rejected::Join(JoinError::TooMany));
+        }
+        self.restored_token = self.restored_token.max(open.restored_token);
+        let is_recorded = self.cluster.as_ref().is_some_and(|it| it.records_replicas);
+        open.config = open.config.with_recorded_creation(is_recorded);
+        let mut instance = Instance::new(now, self.me, id, group.clone(), open);
+        if let Some(cluster) = &mut self.cluster {
+            cluster.instruct(now, &mut instance);
+            cluster.member.on_restore(self.restored_token);
+            self.is_cluster_touched = true;
+        }
+        self.outbox.ring.push_back(RingRequest::Join(group.clone()));
+        self.groups.insert(group, id);
+        self.replicas.insert(id, instance);
+        self.touched.insert(id);
+        Ok(())
+    }
+
+    fn close(&mut self, id: ReplicaId) {
+        let Some(Instance { group, .. }) = self.replicas.remove(&id) else {
+            return;
+        };
+        self.groups.remove(&group);
+        self.drop_messages(Some(&group));
+        self.outbox.ring.push_back(RingRequest::Leave(group));
+        if let Some(cluster) = self.cluster.take_if(|_| id == ReplicaId::REGISTRY) {
+            cluster.end(&mut self.outbox);
+        }
+    }
+
+    /// Ends a replica that has lost its vote for good.
+    fn stop(&mut self, id: ReplicaId, why: Stop) {
+        let output = Output::Replica(id, replica::Output::Stop(why));
+        self.outbox.outputs.push_back(output);
+        self.close(id);
+    }
+
+    /// Drops the messages that the ring hasn't taken yet, of one group or of all. A replica sends again what the next term needs.
+    fn drop_messages(&mut self, only: Option<&GroupName>) {
+        self.outbox.ring.retain(|request| {
+            !matches!(request, RingRequest::Multicast(group, _) if only.is_none_or(|it| it == group))
+        });
+    }
+
+    fn on_replica_input(&mut self, now: Duration, id: ReplicaId, input: ReplicaInput) {
+        let Some(instance) = self.replicas.get_mut(&id) else {
+            return;
+        };
+        self.touched.insert(id);
+        let (outbox, is_registry) = (&mut self.outbox, id == ReplicaId::REGISTRY);
+        let refused = |call, refusal| Report::Call(call, Outcome::Refused(refusal));
+        match (&mut self.cluster, input) {
+            (Some(cluster), ReplicaInput::RegistryLoaded(registry)) => {
+                cluster.state.0 = Arc::new(*registry);
+                instance.replica.on_loaded(now, true);
+            }
+            (Some(cluster), ReplicaInput::ChangeVoter { call, node, votes })
+                if instance.follows_cluster && cluster.voters().contains(&node) != votes =>
+            {
+                instance.report(refused(call, Refusal::FollowsCluster), outbox);
+            }
+            // The registry's replica serves, but too few of the registry's own voters are left: a crash has interrupted an earlier call,
+            // or a voter has died while another was being replaced.
+            (Some(Cluster { view, .. }), ReplicaInput::Force { call, voters })
+                if is_registry && view.is_current && !view.registry.is_quorum(&view.members) =>
+            {
+                let (deadline, earlier) =
+                    (instance.calls.deadline_from(now), view.registry.voters());
+                match instance.await_forced(call, deadline, voters, &earlier) {
+                    Ok(()) => cluster::tell_forced_voters(instance, |force| force.call == call),
+                    Err(refusal) => instance.report(refused(call, refusal), outbox),
+                }
+            }
+            (Some(cluster), input) if !is_registry => {
+                instance.handle_input(now, input, &cluster.fences, outbox)
+            }
+            (_, input) => instance.handle_input(now, input, &Fences::new(), outbox),
+        }
+    }
+
+    /// Handles a datagram that [isn't for the ring](is_direct).
+    pub fn on_datagram(&mut self, now: Duration, datagram: &[u8]) {
+        if let Some((content, cluster)) = Topic::Leases.content(datagram).zip(self.cluster.as_mut())
+        {
+            cluster.on_datagram(now, content);
+            self.is_cluster_touched = true;
+        } else if let Some(content) = Topic::Replicas.content(datagram)
+            && let Ok(((from, group), message)) = postcard::take_from_bytes::<(u32, &[u8])>(content)
+            && let Ok(group) = GroupName::new(group)
+            && let Some(instance) = self.touch(&group)
+        {
+            instance.replica.on_direct(now, from, message);
+        }
+    }
+
+    /// Returns the replica of a group, which may have outputs afterwards.
+    fn touch(&mut self, group: &GroupName) -> Option<&mut Instance> {
+        let id = *self.groups.get(group)?;
+        self.touched.insert(id);
+        self.replicas.get_mut(&id)
+    }
+
+    /// The ring has broken: its transitional configuration begins.
+    pub fn on_ring_break(&mut self, now: Duration) {
+        self.drop_messages(None);
+        for (id, instance) in &mut self.replicas {
+            instance.on_break(now);
+            self.touched.insert(*id);
+        }
+    }
+
+    /// A new ring is synchronised. The groups that have changed with it have got [`Coordinator::on_members`] before.
+    pub fn on_ring(&mut self, now: Duration) {
+        for (id, instance) in &mut self.replicas {
+            instance.replica.on_members(now, &instance.members);
+            self.touched.insert(*id);
+        }
+    }
+
+    /// These nodes are in a group now. Returns false if the group belongs to none of the replicas.
+    pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
+        let Some(instance) = self.touch(group) else {
+            return false;
+        };
+        instance.on_members(now, members);
+        self.drop_messages(Some(group));
+        true
+    }
+
+    /// The ring delivers a message of a node. Returns false if the group belongs to none of the replicas.
+    pub fn on_message(
+        &mut self,
+        now: Duration,
+        group: &GroupName,
+        from: u32,
+        payload: &Bytes,
+    ) -> bool {
+        let instance = self.touch(group);
+        instance
+            .map(|it| it.on_message(now, from, payload))
+            .is_some()
+    }
+
+    /// Sets the shortest lease that this process asks for.
+    pub fn set_least_lease(&mut self, least: Duration) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.member.set_least_lease(least);
+            self.is_cluster_touched = true;
+        }
+    }
+
+    /// Returns when to call [`Coordinator::on_timeout`].
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let replicas = self.replicas.values().filter_map(|it| it.due);
+        replicas
+            .chain(self.cluster.as_ref().and_then(|it| it.due))
+            .min()
+    }
+
+    /// Handles the deadlines that have passed. An early call does no harm.
+    pub fn on_timeout(&mut self, now: Duration) {
+        let is_due = |due: Option<Duration>| due.is_some_and(|at| at <= now);
+        for (id, instance) in &mut self.replicas {
+            if is_due(instance.due) {
+                instance.on_timeout(now, &mut self.outbox);
+                self.touched.insert(*id);
+            }
+        }
+        if let Some(cluster) = self.cluster.as_mut().filter(|it| is_due(it.due)) {
+            if cluster.on_timeout(now, &mut self.outbox) {
+                self.touched.extend(self.replicas.keys().copied());
+            }
+            self.is_cluster_touched = true;
+        }
+    }
+
+    /// Gives up all that this process owns. The node may leave the ring once [`Coordinator::finish_leaving`] says so.
+    pub fn leave(&mut self, now: Duration) {
+        if self.leaving == Leaving::No {
+            self.leaving = Leaving::Resigning;
+            self.is_cluster_touched = true;
+            if let Some(cluster) = &mut self.cluster {
+                cluster.leave(now);
+            }
+        }
+    }
+
+    /// Returns true once: when the others have taken note that this process leaves, or can't be told.
+    pub fn finish_leaving(&mut self) -> bool {
+        let has_resigned = self.leaving == Leaving::Resigned;
+        if has_resigned {
+            self.leaving = Leaving::Done;
+        }
+        has_resigned
+    }
+
+    /// Returns true after [`Coordinator::finish_leaving`] has.
+    pub fn has_left(&self) -> bool {
+        self.leaving == Leaving::Done
+    }
+
+    /// Returns the next output.
+    pub fn poll_output(&mut self, now: Duration) -> Option<Output> {
+        while self.outbox.outputs.is_empty() {
+            if let Some(id) = self.touched.pop_first() {
+                self.drain_replica(now, id);
+            } else if take(&mut self.is_cluster_touched) {
+                self.drain_cluster(now);
+            } else {
+                return None;
+            }
+        }
+        self.outbox.outputs.pop_front()
+    }
+
+    fn drain_replica(&mut self, now: Duration, id: ReplicaId) {
+        let Some(instance) = self.replicas.get_mut(&id) else {
+            return;
+        };
+        let (outbox, is_registry) = (&mut self.outbox, id == ReplicaId::REGISTRY);
+        while let Some(output) = instance.poll_output(now, outbox) {
+            match (output, &mut self.cluster) {
+                (replica::Output::Stop(why), _) => return self.stop(id, why),
+                (replica::Output::Apply(batch), Some(cluster)) if is_registry => {
+                    instance
+                        .replica
+                        .on_applied(now, batch.run(&mut cluster.state));
+                }
+                (replica::Output::Compact(_), Some(cluster)) if is_registry => {
+                    outbox
+                        .outputs
+                        .push_back(Output::SaveRegistry(cluster.state.0.clone()));
+                }
+                (output, cluster) => {
+                    // The voters change one at a time.
+                    if let (replica::Output::Voters(_), Some(cluster)) = (&output, cluster) {
+                        cluster.instruct(now, instance);
+                    }
+                    outbox.outputs.push_back(Output::Replica(id, output));
+                }
+            }
+        }
+        instance.settle(outbox);
+        let Some(cluster) = &mut self.cluster else {
+            return;
+        };
+        if !is_registry {
+            self.is_cluster_touched |= cluster.note_creation(now, instance);
+            return;
+        }
+        self.is_cluster_touched = true;
+        if cluster.update_view(now, instance, outbox) {
+            for (id, instance) in &mut self.replicas {
+                cluster.instruct(now, instance);
+                self.touched.insert(*id);
+            }
+        }
+    }
+
+    fn drain_cluster(&mut self, now: Duration) {
+        if let Some(cluster) = &mut self.cluster {
+            let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
+            let registry = registry.expect("the cluster ends with its registry");
+            if cluster.settle(now, registry, &mut self.outbox) {
+                self.touched.insert(ReplicaId::REGISTRY);
+            }
+        }
+        if self.leaving == Leaving::Resigning
+            && self.cluster.as_ref().is_none_or(|it| it.has_left(now))
+        {
+            self.leaving = Leaving::Resigned;
+            if let Some(cluster) = self.cluster.take() {
+                cluster.end(&mut self.outbox);
+                self.close(ReplicaId::REGISTRY);
+            }
+        }
+    }
+
+    /// Returns the next request to the ring. Call [`Coordinator::ring_request_taken`] once the ring has had room for it.
+    pub fn next_ring_request(&self) -> Option<&RingRequest> {
+        self.outbox.ring.front()
+    }
+
+    /// The ring has taken the [next request](Coordinator::next_ring_request).
+    pub fn ring_request_taken(&mut self) {
+        self.outbox.ring.pop_front();
+    }
+
+    /// Returns true if this process of a group is one of the replicas.
+    pub(crate) fn is_process(&self, pid: u32, group: &GroupName) -> bool {
+        pid == PID && self.groups.contains_key(group)
+    }
+
+    /// Returns a replica that runs.
+    pub fn replica(&self, id: ReplicaId) -> Option<&Replica> {
+        self.replicas.get(&id).map(|it| &it.replica)
+    }
+
+    /// Returns the condition of a replica that runs.
+    pub fn status(&self, id: ReplicaId) -> Option<Status> {
+        let mut status = self.replica(id)?.status();
+        // A replica that can't be created waits for whatever the cluster waits for.
+        if status.obstacle == Some(Obstacle::NotCreated)
+            && let Some(registry) = self.replica(ReplicaId::REGISTRY).map(Replica::status)
+            && registry.obstacle.is_some()
+        {
+            (status.obstacle, status.awaited) = (registry.obstacle, registry.awaited);
+            status.members = registry.members;
+        }
+        Some(status)
+    }
+
+    /// Returns what this node knows of its cluster, while that runs.
+    pub fn view(&self) -> Option<&View> {
+        self.cluster.as_ref().map(|it| &it.view)
+    }
+
+    /// Returns true if each replica that follows the cluster has given a node its vote, or has taken it away, or can do nothing about that.
+    pub fn have_replicas_followed(&self, node: u32, votes: bool) -> bool {
+        let mut followers = self.replicas.values().filter(|it| it.follows_cluster);
+        followers.all(|instance| {
+            let voters = instance.replica.committed_voters();
+            let has_followed = match voters.get(node) {
+                Some(voter) => votes && voter.disk.is_some(),
+                None => !votes,
+            };
+            has_followed
+                || instance.replica.history().is_none()
+                || votes && !instance.members.contains(&node)
+        })
+    }
+
+    /// Checks the invariants. This takes long, so it is meant for simulations.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
+    pub fn check(&self) {
+        assert_eq!(
+            self.groups.len(),
+            self.replicas.len(),
+            "a group has no replica"
+        );
+        for (id, instance) in &self.replicas {
+            assert_eq!(
+                self.groups.get(&instance.group),
+                Some(id),
+                "a replica has no group"
+            );
+            instance.replica.check();
+        }
+        let has_registry = self.replicas.contains_key(&ReplicaId::REGISTRY);
+        assert_eq!(
+            self.cluster.is_some(),
+            has_registry,
+            "the cluster ends with its registry"
+        );
+        if let Some(cluster) = &self.cluster {
+            cluster.member.check();
+            cluster.state.0.check();
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! The commands of this process: they are numbered, sent in batches, and sent again in each term until they are applied.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::mem::take;
+
+use super::{Phase, Replica};
+use crate::apply::OwnCommands;
+use crate::batch::{self, Batch, Fence};
+use crate::log::length;
+use crate::message::Message;
+use crate::output::Output;
+use crate::sessions::Answer;
+
+/// Payload bytes that fill a message.
+const MESSAGE_BYTES: usize = 32 << 10;
+
+/// The session of this process. Its numbers begin at 1.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Commands {
+    /// The random number of the session.
+    incarnation: u64,
+    /// The number of commands in earlier sessions. The caller's numbers are higher by this much, so that none is used twice.
+    offset: u64,
+    /// The payloads of the commands that aren't applied yet; `None` for a command that was withdrawn, or is only a fence.
+    pending: VecDeque<Option<Vec<u8>>>,
+    /// The number of the last command.
+    last: u64,
+    /// The fences of the pending commands that have one, by number.
+    fences: BTreeMap<u64, Fence>,
+    /// The number of the last command that was sent.
+    sent: u64,
+    /// The number of the first command in the next batch.
+    first: u64,
+    /// The encoded payloads of the next batch.
+    payloads: Vec<u8>,
+}
+
+impl Commands {
+    /// Returns the number of the first pending command.
+    fn awaited(&self) -> u64 {
+        self.last + 1 - self.pending.len() as u64
+    }
+
+    /// Forgets the next batch. Its commands stay pending.
+    pub(super) fn drop_batch(&mut self) {
+        self.payloads.clear();
+    }
+
+    /// Panics if the numbers contradict each other.
+    pub(super) fn check(&self) {
+        assert!(self.sent <= self.last, "an unknown command was sent");
+        let pending = self.awaited()..=self.last;
+        assert!(
+            self.fences.keys().all(|number| pending.contains(number)),
+            "a fence has outlived its command"
+        );
+    }
+}
+
+impl Replica {
+    /// Issues a command. Returns its number, under which it is answered once it is committed. Numbers are consecutive, from 1. The
+    /// command is resent after each change of membership, but applied only once.
+    pub fn command(&mut self, payload: Vec<u8>) -> u64 {
+        self.issue_command(Some(payload))
+    }
+
+    /// Like [`Replica::command`], but gets [`Answer::Deposed`] if a higher token has passed this fence. Without a payload, it only shuts
+    /// out lower tokens.
+    pub fn command_as(&mut self, fence: Fence, payload: Option<Vec<u8>>) -> u64 {
+        self.commands.fences.insert(self.commands.last + 1, fence);
+        self.issue_command(payload)
+    }
+
+    fn issue_command(&mut self, payload: Option<Vec<u8>>) -> u64 {
+        self.commands.last += 1;
+        self.commands.pending.push_back(payload);
+        if matches!(&self.phase, Phase::Following(it) if it.sends_commands) {
+            self.send_command(self.commands.last);
+        }
+        self.last_command()
+    }
+
+    /// Returns the number of the last command that was issued; 0 before the first.
+    pub fn last_command(&self) -> u64 {
+        self.commands.offset + self.commands.last
+    }
+
+    /// Returns the number of the first command that hasn't been answered yet.
+    pub fn first_pending(&self) -> u64 {
+        self.commands.offset + self.commands.awaited()
+    }
+
+    /// Withdraws a command. Returns true if it will never be applied; false if it may be, or already was.
+    pub fn withdraw(&mut self, number: u64) -> bool {
+        let commands = &mut self.commands;
+        let number = number.saturating_sub(commands.offset);
+        let is_unsent = number > commands.sent && number <= commands.last;
+        if is_unsent {
+            let at = length(number - commands.awaited());
+            commands.pending[at] = None;
+        }
+        is_unsent
+    }
+
+    /// Returns the commands that wait for an answer.
+    pub(super) fn own_commands(&self) -> OwnCommands {
+        OwnCommands {
+            node: self.config.me,
+            incarnation: self.commands.incarnation,
+            first: self.commands.awaited(),
+            offset: self.commands.offset,
+        }
+    }
+
+    /// The state has this process's commands up to the session's number `applied`. These answers are still to be passed on.
+    pub(super) fn answer(&mut self, applied: u64, answers: Vec<(u64, Answer)>) {
+        let commands = &mut self.commands;
+        assert!(applied <= commands.sent, "a command was applied unsent");
+        for number in commands.awaited()..=applied {
+            commands.pending.pop_front();
+            commands.fences.remove(&number);
+        }
+        let output = |(number, answer)| Output::Answer { number, answer };
+        self.outputs.extend(answers.into_iter().map(output));
+    }
+
+    /// Begins a new session. The pending commands of the last session get [`Answer::Unknown`].
+    pub(super) fn begin_session(&mut self) {
+        for number in self.first_pending()..=self.last_command() {
+            let answer = Answer::Unknown;
+            self.outputs.push_back(Output::Answer { number, answer });
+        }
+        self.commands = Commands {
+            incarnation: self.random(),
+            offset: self.last_command(),
+            ..Commands::default()
+        };
+    }
+
+    /// Sends the pending commands, and later ones at once, unless this member still waits for its node's vote.
+    pub(super) fn resume_commands(&mut self) {
+        let me = self.config.me;
+        let may_send = !self.voters.contains(me) || self.voters.has_vote(me, self.disk);
+        if let Phase::Following(following) = &mut self.phase
+            && may_send
+            && !core::mem::replace(&mut following.sends_commands, true)
+        {
+            for number in self.commands.awaited()..=self.commands.last {
+                self.send_command(number);
+            }
+        }
+    }
+
+    /// Adds a command to the next batch. It must follow the last one there.
+    fn send_command(&mut self, number: u64) {
+        let commands = &mut self.commands;
+        if commands.payloads.is_empty() {
+            commands.first = number;
+        }
+        if let Some(fence) = commands.fences.get(&number) {
+            batch::push_fence(&mut commands.payloads, fence);
+        }
+        let payload = &commands.pending[length(number - commands.awaited())];
+        batch::push(&mut commands.payloads, payload.as_deref());
+        commands.sent = commands.sent.max(number);
+        if commands.payloads.len() > MESSAGE_BYTES {
+            self.send_commands();
+        }
+    }
+
+    /// Sends the commands issued since the last message.
+    pub(super) fn send_commands(&mut self) {
+        let commands = &mut self.commands;
+        if !commands.payloads.is_empty() {
+            let batch = Batch {
+                node: self.config.me,
+                incarnation: commands.incarnation,
+                first: commands.first,
+                awaited: commands.awaited().min(commands.first),
+                payloads: take(&mut commands.payloads).into(),
+            };
+            self.send(&Message::Commands(self.log.history.id, batch));
+        }
+    }
+}

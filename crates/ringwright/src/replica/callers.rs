@@ -1,0 +1,86 @@
+//! The callers that wait for the answers to their commands.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ringwright_replica::Answer;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
+
+use super::error::ApplyError;
+use crate::error::Waiting;
+
+/// Gets the result of a call. The caller may be gone, so a reply may fail.
+pub(super) type Reply<T> = oneshot::Sender<Result<T, ApplyError>>;
+
+/// The caller of one command.
+pub(crate) struct Caller {
+    /// `None` once the caller was told of a timeout.
+    pub(super) reply: Option<Reply<Vec<u8>>>,
+    /// The command keeps this share of the limit on pending commands until it is applied or withdrawn.
+    #[expect(dead_code, reason = "dropping it frees the room")]
+    pub(super) room: OwnedSemaphorePermit,
+}
+
+/// The callers by the numbers of their commands, in ascending order.
+///
+/// The node's thread adds them. The task that has the state answers them itself, which saves the way through the node's thread.
+#[derive(Clone, Default)]
+pub(super) struct Callers(Arc<Mutex<VecDeque<(u64, Caller)>>>);
+
+impl Callers {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<(u64, Caller)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds the callers of consecutive commands, of which the last has this number.
+    pub(super) fn add(&self, last: u64, callers: Vec<Caller>) {
+        let first = last + 1 - callers.len() as u64;
+        self.lock().extend((first..).zip(callers));
+    }
+
+    /// Passes on answers. A command that nobody waits for, such as a fence, has no caller.
+    pub(super) fn answer(&self, answers: impl IntoIterator<Item = (u64, Answer)>) {
+        let mut callers = self.lock();
+        for (number, answer) in answers {
+            let Some((_, caller)) = find(&callers, number).and_then(|at| callers.remove(at)) else {
+                continue;
+            };
+            let result = match answer {
+                Answer::Reply(reply) => Ok(reply),
+                Answer::Panicked => Err(ApplyError::Panicked),
+                Answer::Deposed => Err(ApplyError::Deposed),
+                Answer::Unknown => Err(ApplyError::Unknown(Waiting::default())),
+            };
+            let _ = caller.reply.map(|reply| reply.send(result));
+        }
+    }
+
+    /// Tells a command's caller that its time is over.
+    pub(super) fn expire(&self, number: u64, is_withdrawn: bool, waiting: Waiting) {
+        let mut callers = self.lock();
+        let Some(at) = find(&callers, number) else {
+            return;
+        };
+        let reply = callers[at].1.reply.take();
+        let error = if is_withdrawn {
+            callers.remove(at);
+            ApplyError::Unavailable(waiting)
+        } else {
+            ApplyError::Unknown(waiting)
+        };
+        let _ = reply.map(|reply| reply.send(Err(error)));
+    }
+
+    /// Drops all callers, who then find that the replica has ended.
+    pub(super) fn clear(&self) {
+        self.lock().clear();
+    }
+}
+
+fn find(callers: &VecDeque<(u64, Caller)>, number: u64) -> Option<usize> {
+    match callers.front()? {
+        // Answers nearly always come in order.
+        (first, _) if *first == number => Some(0),
+        _ => callers.binary_search_by_key(&number, |it| it.0).ok(),
+    }
+}

@@ -1,0 +1,434 @@
+//! A replica on the node's thread: passes its callers' requests to the sans-IO node, and carries out what that returns.
+
+use std::collections::VecDeque;
+use std::mem::take;
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock, Weak};
+
+use ringwright_cluster::Registry;
+use ringwright_map::VecMap;
+use ringwright_node::coordination::{self, Coordinator, Input, Outcome, ReplicaInput, Report};
+use ringwright_replica::{Failure, Fence, Output, Voters};
+use tokio::sync::{mpsc, watch};
+use tracing::{error, info, warn};
+
+use super::callers::{Caller, Callers, Reply};
+use super::error::ApplyError;
+use super::jobs::{Files, SnapshotThread};
+use super::message::{Done, ForcedVoters, Mailbox, Message, Query};
+use super::open::{self, Claim};
+use super::state::RegistryState;
+use super::worker::Work;
+use crate::error::{Refusal, Stopped, Waiting, list};
+use crate::host;
+
+/// A call that the sans-IO node knows by its number.
+enum Call {
+    /// Queries that came together, and true if they are linearizable.
+    Queries(Vec<Query>, bool),
+    ChangeVoter(Reply<()>),
+    Force(Reply<ForcedVoters>),
+}
+
+/// The requests of one turn of the event loop, which share an input.
+#[derive(Default)]
+struct Gathered {
+    /// The commands.
+    commands: Vec<(Vec<u8>, Option<Fence>)>,
+    /// Their callers, until the commands have numbers.
+    callers: Vec<Caller>,
+    /// The linearizable queries.
+    reads: Vec<Query>,
+    /// The other queries.
+    peeks: Vec<Query>,
+}
+
+/// What a replica's handle shares with the node's thread.
+pub(super) struct Ends {
+    /// Gets the index of the last entry that the state has.
+    pub(super) changes: watch::Sender<u64>,
+    /// Gets the reason why the replica has ended.
+    pub(super) end: Arc<OnceLock<Stopped>>,
+    /// The lock on its files, which is given up when it ends.
+    pub(super) claim: Weak<Claim>,
+}
+
+pub(crate) struct Hosted {
+    /// The replica, as log lines name it.
+    name: String,
+    /// Gets its messages.
+    mailbox: Mailbox,
+    /// Its files.
+    files: Files,
+    /// The path of its log; `None` in memory.
+    path: Option<PathBuf>,
+    /// Leads to the task with the program's state; `None` for the registry, whose state the sans-IO node keeps.
+    worker: Option<mpsc::UnboundedSender<Work>>,
+    /// Makes and loads the registry's snapshots.
+    thread: SnapshotThread,
+    /// The callers of its commands.
+    callers: Callers,
+    /// The requests that the sans-IO node doesn't have yet.
+    gathered: Gathered,
+    /// The other calls, by number.
+    calls: VecMap<u64, Call>,
+    /// The number of the last call.
+    last_call: u64,
+    /// What it waits for, once a call has timed out in this turn of the event loop.
+    waiting: Option<Waiting>,
+    /// Why the state has last stopped at a command.
+    failure: String,
+    /// True once the state has met a command that it can't decode.
+    has_unknown_command: bool,
+    /// The committed voters that were logged last.
+    voters: Voters,
+    /// What its handle sees.
+    ends: Ends,
+}
+
+impl Drop for Hosted {
+    fn drop(&mut self) {
+        // Callers ask for the reason when their replies are dropped.
+        self.ends.end.get_or_init(|| Stopped::NodeEnded);
+        self.callers.clear();
+        if let Some(claim) = self.ends.claim.upgrade() {
+            claim.release();
+        }
+    }
+}
+
+impl Hosted {
+    pub(super) fn new(
+        (name, path): (String, Option<PathBuf>),
+        mailbox: Mailbox,
+        files: Files,
+        (worker, callers): (Option<mpsc::UnboundedSender<Work>>, Callers),
+        ends: Ends,
+    ) -> Self {
+        Self {
+            name,
+            mailbox,
+            files,
+            path,
+            worker,
+            thread: SnapshotThread::default(),
+            callers,
+            gathered: Gathered::default(),
+            calls: VecMap::new(),
+            last_call: 0,
+            waiting: None,
+            failure: String::new(),
+            has_unknown_command: false,
+            voters: Voters::default(),
+            ends,
+        }
+    }
+
+    fn add_call(&mut self, call: Call) -> u64 {
+        self.last_call += 1;
+        self.calls.insert(self.last_call, call);
+        self.last_call
+    }
+
+    /// Handles a message, and queues the inputs that follow from it. Breaks if the replica has to end, with a reason unless it is closed.
+    pub(crate) fn on_message(
+        &mut self,
+        message: Message,
+        core: &Coordinator,
+        inputs: &mut VecDeque<Input>,
+    ) -> ControlFlow<Option<Stopped>> {
+        let id = self.mailbox.id;
+        let mut tell = |input| inputs.push_back(Input::Replica(id, input));
+        match message {
+            Message::Command(payload, fence, caller) => {
+                self.gathered.commands.push((payload, fence));
+                self.gathered.callers.push(caller);
+            }
+            Message::Read(query) => self.gathered.reads.push(query),
+            Message::Peek(query) => self.gathered.peeks.push(query),
+            Message::ChangeVoter(node, votes, reply) => {
+                let call = self.add_call(Call::ChangeVoter(reply));
+                tell(ReplicaInput::ChangeVoter { call, node, votes });
+            }
+            Message::Force(voters, reply) => {
+                let call = self.add_call(Call::Force(reply));
+                tell(ReplicaInput::Force { call, voters });
+            }
+            Message::Backup(path, reply) => {
+                self.files.backups.push((path, reply));
+                tell(ReplicaInput::Backup);
+            }
+            Message::Status(reply) => drop(core.status(id).map(|status| reply.send(status))),
+            Message::Applied(applied, failure) => {
+                self.failure = failure.unwrap_or_else(|| take(&mut self.failure));
+                tell(ReplicaInput::Applied(applied));
+            }
+            Message::UnknownCommand(applied) => {
+                // The replica's next output names the command.
+                self.has_unknown_command = true;
+                tell(ReplicaInput::Applied(applied));
+            }
+            Message::Done(done) => self.files.on_done(*done, &mut tell),
+            Message::Stop(why) => return Break(Some(why)),
+            Message::Close => return Break(None),
+        }
+        Continue(())
+    }
+
+    /// Queues the inputs for the requests of this turn. [`Hosted::on_commands_issued`] must follow the input with the commands.
+    pub(crate) fn pass_requests(&mut self, inputs: &mut VecDeque<Input>) {
+        let id = self.mailbox.id;
+        let Gathered {
+            commands,
+            reads,
+            peeks,
+            ..
+        } = &mut self.gathered;
+        let (commands, reads, peeks) = (take(commands), take(reads), take(peeks));
+        if !commands.is_empty() {
+            inputs.push_back(Input::Replica(id, ReplicaInput::Commands(commands)));
+        }
+        if !reads.is_empty() {
+            let call = self.add_call(Call::Queries(reads, true));
+            inputs.push_back(Input::Replica(id, ReplicaInput::Read(call)));
+        }
+        if !peeks.is_empty() {
+            let call = self.add_call(Call::Queries(peeks, false));
+            inputs.push_back(Input::Replica(id, ReplicaInput::Peek(call)));
+        }
+    }
+
+    /// The sans-IO node has taken the commands of this turn, and has given the last of them this number.
+    pub(crate) fn on_commands_issued(&mut self, last: u64) {
+        self.callers.add(last, take(&mut self.gathered.callers));
+    }
+
+    fn send_work(&self, work: Work) {
+        // If the worker is gone, it has sent a message that ends this replica.
+        let _ = self.worker.as_ref().map(|worker| worker.send(work));
+    }
+
+    /// Carries out an output of the protocol. Breaks if the replica has to end.
+    pub(crate) fn on_output(&mut self, output: Output) -> ControlFlow<Option<Stopped>> {
+        match output {
+            Output::Save { id, record } => self.files.save(id, record),
+            Output::Apply(batch) => self.send_work(Work::Apply(batch)),
+            Output::Compact(compaction) => {
+                let snapshot = self.files.snapshot(Some(*compaction));
+                self.send_work(Work::Snapshot(Box::new(snapshot)));
+            }
+            Output::Load { file, commands } if self.worker.is_some() => {
+                self.send_work(Work::Load(self.files.load(file, commands)));
+            }
+            Output::Load { file, commands } => self.load_registry(file, commands),
+            Output::ReadPart(part) => self.files.read_part(part),
+            Output::WritePart {
+                file,
+                offset,
+                bytes,
+            } => self.files.write_part(file, offset, bytes),
+            Output::Answer { number, answer } => self.callers.answer([(number, answer)]),
+            Output::Read(call) => {
+                if let Some(Call::Queries(queries, is_linearizable)) = self.calls.remove(&call) {
+                    self.send_work(Work::Queries(queries, is_linearizable));
+                }
+            }
+            Output::Voters(voters) => self.log_voters(voters),
+            // The registry's commands never fail, unless they can't be decoded.
+            Output::Failed(culprit, _) if self.has_unknown_command || self.worker.is_none() => {
+                return Break(Some(Stopped::UnknownCommand(culprit)));
+            }
+            Output::Diverged => {
+                error!(
+                    "{} has commands that the other nodes have lost. It takes their state, and keeps its own files as *.diverged",
+                    self.name
+                );
+                self.files.keep();
+            }
+            Output::Stop(why) => return Break(Some(why.into())),
+            Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
+                self.log_trouble(&output)
+            }
+            Output::Send(_) | Output::SendDirect(_) => {
+                unreachable!("the node sends messages itself")
+            }
+        }
+        Continue(())
+    }
+
+    fn log_trouble(&self, output: &Output) {
+        let name = &self.name;
+        match output {
+            Output::Failed(culprit, failure) => {
+                let then = match failure {
+                    Failure::Panicked => {
+                        "It is skipped once a majority has panicked too; until then, this replica waits in front of it"
+                    }
+                    Failure::Transient => "It is tried again every second",
+                };
+                error!("{name}: {culprit} has failed: {}. {then}", self.failure);
+            }
+            Output::Differs {
+                node,
+                culprit,
+                equal,
+            } => {
+                let range = if equal + 1 == culprit.index {
+                    String::new()
+                } else {
+                    format!(", or one before it and after command {equal},")
+                };
+                error!(
+                    "{name}: {culprit}{range} has had another effect on node {node}: `apply` isn't deterministic"
+                );
+            }
+            Output::Unrelated(node) => {
+                warn!("{name} ignores node {node}, whose log is from another installation")
+            }
+            _ => {}
+        }
+    }
+
+    fn log_voters(&mut self, voters: Voters) {
+        let name = &self.name;
+        if voters.nodes() != self.voters.nodes() {
+            info!("{name} is stored by nodes {}", list(&voters.nodes()));
+        }
+        for (node, voter) in voters.iter() {
+            match (self.voters.get(node).map(|it| it.disk), voter.disk) {
+                (Some(Some(old)), new) if new != Some(old) => {
+                    warn!("{name}: node {node} has a new disk, and its old disk is retired")
+                }
+                (Some(None), Some(_)) => {
+                    info!("{name}: the disk of node {node} has caught up, and votes")
+                }
+                _ => {}
+            }
+        }
+        self.voters = voters;
+    }
+
+    /// Writes a snapshot of the registry.
+    pub(crate) fn save_registry(&mut self, registry: Arc<Registry>) {
+        let snapshot = self.files.snapshot(None);
+        let job = move || snapshot.begin(&mut RegistryState(registry), 0)();
+        self.thread.run(&self.mailbox, Box::new(job));
+    }
+
+    fn load_registry(&mut self, id: ringwright_replica::File, commands: u64) {
+        let (load, mailbox) = (self.files.load(id, commands), self.mailbox.clone());
+        let job = move || {
+            let mut state = RegistryState(Arc::default());
+            let loaded = load
+                .run(&mut state)
+                .map_err(|why| mailbox.send(Message::Stop(why)));
+            let registry = Box::new(Arc::unwrap_or_clone(state.0));
+            Some(Done::Loaded(id, loaded.ok()?.is_some(), Some(registry)))
+        };
+        self.thread.run(&self.mailbox, Box::new(job));
+    }
+
+    /// Returns what the replica waits for.
+    pub(crate) fn waiting(&mut self, core: &Coordinator) -> Waiting {
+        let find = || Waiting {
+            disk_error: self.files.error,
+            ..core.status(self.mailbox.id).unwrap_or_default().into()
+        };
+        self.waiting.get_or_insert_with(find).clone()
+    }
+
+    pub(crate) fn on_report(&mut self, report: Report, core: &Coordinator) {
+        match report {
+            Report::Serves(true) => info!("{} is ready for commands", self.name),
+            Report::Serves(false) => info!("{} pauses commands", self.name),
+            Report::Obstacle => {
+                let waiting = self.waiting(core);
+                warn!("{} takes no commands{waiting}", self.name);
+            }
+            Report::CommandExpired {
+                number,
+                is_withdrawn,
+            } => {
+                let waiting = self.waiting(core);
+                self.callers.expire(number, is_withdrawn, waiting);
+            }
+            Report::Call(call, outcome) => self.end_call(call, outcome, core),
+            Report::Backup(file, commands) => {
+                // Tokens follow the time of day, but a restore may have raised them beyond it.
+                let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
+                let token = core.view().map_or(0, |view| view.registry.last_token());
+                self.files.write_backups(file, commands, token.max(now));
+            }
+        }
+    }
+
+    fn end_call(&mut self, call: u64, outcome: Outcome, core: &Coordinator) {
+        let result = match outcome {
+            Outcome::Changed => Ok(ForcedVoters::default()),
+            Outcome::Forced { commands, shut_out } => {
+                warn!(
+                    "{} was forced to go on from its first {commands} commands",
+                    self.name
+                );
+                Ok((commands, shut_out))
+            }
+            Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting(core))),
+            Outcome::Unknown(node) => {
+                let mut waiting = self.waiting(core);
+                waiting.nodes.extend(node);
+                Err(ApplyError::Unknown(waiting))
+            }
+            Outcome::Refused(refusal) => Err(ApplyError::Refused(match refusal {
+                coordination::Refusal::FollowsCluster => Refusal::FollowsCluster,
+                coordination::Refusal::NoVoter => Refusal::NoVoter,
+                coordination::Refusal::HasMajority => Refusal::HasMajority,
+                coordination::Refusal::Absent(nodes) => Refusal::Absent(nodes),
+            })),
+        };
+        // The caller may be gone.
+        match (self.calls.remove(&call), result) {
+            (Some(Call::Force(reply)), result) => drop(reply.send(result)),
+            (Some(Call::ChangeVoter(reply)), result) => drop(reply.send(result.map(drop))),
+            (Some(Call::Queries(queries, _)), Err(error)) => {
+                for query in queries {
+                    query(Err(error.clone()));
+                }
+            }
+            (Some(Call::Queries(..)), Ok(_)) | (None, _) => {
+                unreachable!("call {call} has ended wrongly")
+            }
+        }
+    }
+
+    /// Ends a turn in which all outputs were carried out: starts to write the log, and tells the watchers of new commands.
+    pub(crate) fn flush(&mut self, core: &Coordinator, inputs: &mut VecDeque<Input>) {
+        let id = self.mailbox.id;
+        self.waiting = None;
+        let Some(replica) = core.replica(id) else {
+            return;
+        };
+        inputs.extend(
+            self.files
+                .flush(replica)
+                .map(|input| Input::Replica(id, input)),
+        );
+        let applied = replica.applied();
+        let changes = &self.ends.changes;
+        changes.send_if_modified(|known| std::mem::replace(known, applied) != applied);
+    }
+
+    /// Logs why the replica ends, and lets its callers find that reason.
+    pub(crate) fn announce_end(&self, why: &Stopped) {
+        error!("{} stops, and keeps its log: {why}", self.name);
+        self.ends.end.get_or_init(|| why.clone());
+    }
+
+    /// Ends the replica. If that is for good, a file first says so, which keeps the log from being opened again.
+    pub(crate) async fn record_end(self: Box<Self>, why: Stopped) {
+        if let Some(path) = self.path.clone() {
+            // If this fails, the other nodes refuse the log again.
+            let _ = host::on_disk(move || open::mark_stopped(&path, &why)).await;
+        }
+    }
+}

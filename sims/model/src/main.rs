@@ -1,0 +1,198 @@
+//! Checks the real replicas, voter registry and leases under **every** sequence of faults within a bound.
+//!
+//! `ringwright-model FAULTS INTERRUPTIONS` explores all sequences of up to FAULTS faults. A fault comes once the cluster has reacted to the
+//! fault before it, or, up to INTERRUPTIONS times, between any two steps of that reaction. Between faults, the machines take turns in a
+//! fixed order. So this is context-bounded model checking (Musuvathi and Qadeer, "Iterative Context Bounding", 2007), and no proof.
+
+mod world;
+
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use ringwright_sims::coordination::Property as Promise;
+use stateright::{Checker, Expectation, HasDiscoveries, Model, Property};
+use world::{Fault, World};
+
+/// The limits of a check.
+#[derive(Clone, Copy, Debug, Hash)]
+struct Bound {
+    /// The most faults in a sequence.
+    faults: u8,
+    /// How many of them may come before the cluster has reacted to the fault before.
+    interruptions: u8,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct State {
+    world: World,
+    /// What is left of the bound.
+    left: Bound,
+}
+
+impl PartialEq for State {
+    fn eq(&self, other: &Self) -> bool {
+        let [one, other] = [self, other].map(|state| {
+            let mut hasher = DefaultHasher::new();
+            state.hash(&mut hasher);
+            hasher.finish()
+        });
+        one == other
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Action {
+    /// One machine takes its turn, or the clock moves on.
+    Step,
+    Fault(Fault),
+}
+
+impl Model for Bound {
+    type State = State;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<State> {
+        // The first leader has the slow clock, or the next one has.
+        let state = |slow| State {
+            world: World::new(slow),
+            left: *self,
+        };
+        [0, 1].map(state).into()
+    }
+
+    fn actions(&self, State { world, left }: &State, actions: &mut Vec<Action>) {
+        if left.faults > 0 && world.judge.violation.is_none() {
+            actions.extend(world.faults().into_iter().map(Action::Fault));
+        }
+        actions.extend((!world.is_settled()).then_some(Action::Step));
+    }
+
+    fn next_state(&self, state: &State, action: Action) -> Option<State> {
+        let State {
+            mut world,
+            mut left,
+        } = state.clone();
+        if let Action::Fault(fault) = action {
+            left.faults -= 1;
+            left.interruptions -= u8::from(!world.is_settled());
+            world.apply(fault);
+        }
+        // Where no fault can come, there is no choice, and so no state to keep. The judge sees each step nevertheless.
+        while world.step() && (left.faults == 0 || left.interruptions == 0) {}
+        Some(State { world, left })
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        fn keeps(state: &State, promise: Promise) -> bool {
+            state
+                .world
+                .judge
+                .violation
+                .as_ref()
+                .is_none_or(|(broken, _)| *broken != promise)
+        }
+        vec![
+            Property::always("one leader", |_, state| keeps(state, Promise::OneOwner)),
+            Property::always("rising tokens", |_, state| {
+                keeps(state, Promise::RisingTokens)
+            }),
+            Property::always("no acknowledged write lost", |_, state| {
+                keeps(state, Promise::NoWriteLost)
+            }),
+            // These show that the check gets as far as it is meant to.
+            Property::<Self>::sometimes("a second leader follows the first", |_, state| {
+                state.world.judge.terms > 1
+            }),
+            Property::<Self>::sometimes("the replacement writes", |_, state| {
+                state.world.has_spare_written()
+            }),
+            Property::<Self>::sometimes("a returning disk is retired", |_, state| {
+                state.world.judge.retirements > 0
+            }),
+        ]
+    }
+}
+
+/// Explores all states within a bound. Returns their number, or the first violation with the way to it.
+fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let checker = bound
+        .checker()
+        .threads(cores)
+        .finish_when(HasDiscoveries::AnyFailures)
+        .spawn_dfs();
+    while shows_progress && !checker.is_done() && checker.discoveries().len() <= 3 {
+        std::thread::park_timeout(Duration::from_secs(10));
+        eprintln!("{} states so far", checker.unique_state_count());
+    }
+    let checker = checker.join();
+    for Property {
+        name, expectation, ..
+    } in bound.properties()
+    {
+        match (checker.discovery(name), expectation) {
+            (Some(path), Expectation::Always) => {
+                let (_, how) = path
+                    .last_state()
+                    .world
+                    .judge
+                    .violation
+                    .clone()
+                    .expect("a promise is broken");
+                let actions = path.into_actions();
+                let runs =
+                    actions.chunk_by(|one, next| (*one, *next) == (Action::Step, Action::Step));
+                let words = runs.map(|run| match run[0] {
+                    Action::Step => format!("{} steps", run.len()),
+                    Action::Fault(fault) => format!("{fault:?}"),
+                });
+                return Err(format!(
+                    "FAILED {name}: {how}\nafter {}",
+                    words.collect::<Vec<_>>().join(", ")
+                ));
+            }
+            (None, Expectation::Sometimes) if bound.faults > 1 => {
+                return Err(format!("never reached: {name}"));
+            }
+            _ => {}
+        }
+    }
+    Ok(checker.unique_state_count())
+}
+
+fn main() -> ExitCode {
+    let numbers: Result<Vec<u8>, _> = std::env::args().skip(1).map(|it| it.parse()).collect();
+    let Ok(&[faults, interruptions]) = numbers.as_deref() else {
+        eprintln!("usage: ringwright-model FAULTS INTERRUPTIONS");
+        return ExitCode::from(2);
+    };
+    match check(
+        Bound {
+            faults,
+            interruptions,
+        },
+        true,
+    ) {
+        Ok(states) => println!(
+            "all properties hold in {states} states, with {faults} faults and {interruptions} interruptions"
+        ),
+        Err(why) => {
+            println!("{why}");
+            return ExitCode::FAILURE;
+        }
+    }
+    ExitCode::SUCCESS
+}
+
+#[test]
+fn no_three_faults_break_a_promise() {
+    let bound = Bound {
+        faults: 3,
+        interruptions: 0,
+    };
+    println!(
+        "{} states",
+        check(bound, false).unwrap_or_else(|why| panic!("{why}"))
+    );
+}

@@ -1,0 +1,408 @@
+//! Three machines and a replacement, each with the real [`Coordinator`], on a model of the ring.
+//!
+//! The ring is a queue for each machine, to which all messages of its partition are appended in one order. A change of the partitions drops
+//! what the queues hold, so members may have received different beginnings of that order. Nothing takes time: the clock only moves on when
+//! no machine has anything to do, which leaves a lease the least room.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use ringwright_node::GroupName;
+use ringwright_node::coordination::registry::Command;
+use ringwright_node::coordination::{ClusterInput, Coordinator, Output, RingRequest};
+use ringwright_sims::coordination::{Judge, LEADER, LEDGER, Machine};
+
+/// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
+const REACTION_TIME: Duration = Duration::from_millis(500);
+/// The rates of a slow and a fast clock, in thousandths of the true rate. Leases allow for a difference of 3 %.
+const RATES: [u32; 2] = [985, 1015];
+/// The place of the machine that replaces another.
+const SPARE: usize = 3;
+/// The voter that an operator removes, and adds again.
+const LEAVER: u32 = 3;
+
+/// Something that happens to the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Fault {
+    /// The machines form rings: those with the same number share a ring. A machine that is alone may as well be off.
+    Partition([u8; 4]),
+    /// This machine loses its power and all unsaved work, and boots again.
+    Crash(usize),
+    /// This machine stands still until the next fault. Its clock goes on, and it stays in its ring.
+    Pause(usize),
+    /// The spare machine boots with an empty disk, and takes this machine's node id and its place in its ring. The old machine goes on
+    /// alone, and a later partition may bring it back.
+    Replace(usize),
+    /// The datagrams that go past the ring are lost until the next fault.
+    LoseDatagrams,
+    /// Those datagrams wait until the next fault, and then arrive in reverse order.
+    ReorderDatagrams,
+    /// An operator removes a voter, or adds it again.
+    ChangeVoters,
+}
+
+/// An event that all members of a ring get in the same order.
+#[derive(Clone, Debug, Hash)]
+enum Delivery {
+    /// The ring has broken.
+    Break,
+    Members(GroupName, BTreeSet<u32>),
+    Message(GroupName, u32, Bytes),
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Host {
+    machine: Machine,
+    coordinator: Coordinator,
+    /// Its clock's rate, in thousandths.
+    rate: u32,
+    /// The groups that it has joined.
+    groups: BTreeSet<GroupName>,
+    /// What the ring has for it.
+    deliveries: VecDeque<Delivery>,
+    /// The datagrams that have arrived.
+    datagrams: VecDeque<Bytes>,
+}
+
+impl Host {
+    /// Converts the world's time to this machine's.
+    fn local(&self, time: Duration) -> Duration {
+        time * self.rate / 1000
+    }
+
+    /// Returns the first time of the world at which this machine's clock has reached `local`.
+    fn global(&self, local: Duration) -> Duration {
+        local * 1000 / self.rate + Duration::from_nanos(2)
+    }
+
+    fn deadline(&self) -> Option<Duration> {
+        self.coordinator.poll_timeout().map(|at| self.global(at))
+    }
+
+    fn has_work(&self, now: Duration) -> bool {
+        !self.deliveries.is_empty()
+            || !self.datagrams.is_empty()
+            || self.machine.has_work()
+            || self.machine.disk_jobs() > 0
+            || self.deadline().is_some_and(|at| at <= now)
+    }
+}
+
+/// The state of all machines and of the network between them.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct World {
+    /// The machines that run: three, or four after a replacement. States share those that haven't changed.
+    hosts: Vec<Arc<Host>>,
+    /// The ring of each machine.
+    rings: [u8; 4],
+    /// The datagrams that are held back, with their receivers.
+    held: Vec<(usize, Bytes)>,
+    /// The last fault. Some kinds last until the next fault.
+    fault: Option<Fault>,
+    /// True while the operator wants [`LEAVER`] removed.
+    is_removed: bool,
+    /// The true time.
+    now: Duration,
+    /// When the cluster has had its time to react to the last fault.
+    end: Duration,
+    /// The machine whose turn is next.
+    next: usize,
+    /// The number of processes that were started.
+    boots: u64,
+    /// Checks what the programs see.
+    pub(crate) judge: Judge,
+}
+
+fn peers() -> BTreeSet<u32> {
+    [1, 2, 3].into()
+}
+
+impl World {
+    /// Returns a cluster that has a leader and acknowledged commands. The machine at place `slow` and the spare have slow clocks.
+    pub(crate) fn new(slow: usize) -> Self {
+        let mut world = Self {
+            hosts: Vec::new(),
+            rings: [0; 4],
+            held: Vec::new(),
+            fault: None,
+            is_removed: false,
+            now: Duration::ZERO,
+            end: REACTION_TIME,
+            next: 0,
+            boots: 0,
+            judge: Judge::default(),
+        };
+        for (at, node) in peers().into_iter().enumerate() {
+            world.add_host(node, RATES[usize::from(at != slow)]);
+        }
+        world.work();
+        while world.step() {}
+        assert!(world.judge.writes == 3 && world.judge.owner(world.now, LEADER).is_some());
+        world
+    }
+
+    fn add_host(&mut self, node: u32, rate: u32) {
+        let number = u32::try_from(self.hosts.len()).expect("four machines") + 1;
+        self.hosts.push(Arc::new(Host {
+            machine: Machine::new(number, node),
+            coordinator: Coordinator::new(node),
+            rate,
+            groups: BTreeSet::new(),
+            deliveries: VecDeque::new(),
+            datagrams: VecDeque::new(),
+        }));
+        self.boot(self.hosts.len() - 1);
+    }
+
+    /// Starts a new process on a machine. A retired disk refuses to start.
+    fn boot(&mut self, at: usize) {
+        self.boots += 1;
+        let host = Arc::make_mut(&mut self.hosts[at]);
+        host.machine.crash(&mut self.judge);
+        host.coordinator = Coordinator::new(host.machine.node);
+        host.groups.clear();
+        host.datagrams.clear();
+        if !host.machine.disk.is_retired {
+            let seed = self.boots << 8;
+            host.machine.boot(&peers(), seed);
+            host.machine.open(LEDGER, &peers(), seed);
+            host.machine.offer(LEADER, 1);
+        }
+    }
+
+    /// Returns the faults that can happen now.
+    pub(crate) fn faults(&self) -> Vec<Fault> {
+        let count = self.hosts.len();
+        let mut faults = vec![
+            Fault::LoseDatagrams,
+            Fault::ReorderDatagrams,
+            Fault::ChangeVoters,
+        ];
+        faults.extend((0..count).flat_map(|at| [Fault::Crash(at), Fault::Pause(at)]));
+        faults.extend((0..count).filter(|_| count == SPARE).map(Fault::Replace));
+        for code in 0..=u8::MAX {
+            let rings = [0, 2, 4, 6].map(|shift| code >> shift & 3);
+            // Each partition has one numbering, and no ring has two machines with the same node id.
+            let is_possible = (0..count).all(|at| {
+                let is_twin = |other: usize| {
+                    rings[other] == rings[at]
+                        && self.hosts[other].machine.node == self.hosts[at].machine.node
+                };
+                rings[at] <= rings[..at].iter().max().map_or(0, |it| it + 1)
+                    && !(0..at).any(is_twin)
+            });
+            let is_new = (0..count).any(|at| self.mates(at, rings) != self.mates(at, self.rings));
+            if is_possible && is_new && rings[count..].iter().all(|it| *it == 0) {
+                faults.push(Fault::Partition(rings));
+            }
+        }
+        faults
+    }
+
+    /// Returns the places of the machines that share a ring with the machine at `at`, that one included.
+    fn mates(&self, at: usize, rings: [u8; 4]) -> Vec<usize> {
+        (0..self.hosts.len())
+            .filter(|other| rings[*other] == rings[at])
+            .collect()
+    }
+
+    /// Lets a fault happen. Each program then issues a command and a read.
+    pub(crate) fn apply(&mut self, fault: Fault) {
+        for (to, datagram) in std::mem::take(&mut self.held).into_iter().rev() {
+            Arc::make_mut(&mut self.hosts[to])
+                .datagrams
+                .push_back(datagram);
+        }
+        (self.fault, self.end) = (Some(fault), self.now + REACTION_TIME);
+        match fault {
+            Fault::Partition(rings) => {
+                let changed = (0..self.hosts.len())
+                    .filter(|at| self.mates(*at, rings) != self.mates(*at, self.rings));
+                let changed = changed.collect();
+                self.rings = rings;
+                self.form_rings(changed);
+            }
+            Fault::Crash(at) => {
+                self.boot(at);
+                self.form_rings(self.mates(at, self.rings));
+            }
+            Fault::Replace(at) => {
+                let changed = [self.mates(at, self.rings), vec![SPARE]].concat();
+                self.add_host(self.hosts[at].machine.node, RATES[0]);
+                // Three machines have no ring with this number.
+                (self.rings[SPARE], self.rings[at]) = (self.rings[at], 3);
+                self.form_rings(changed);
+            }
+            Fault::ChangeVoters => {
+                self.is_removed ^= true;
+                let command = if self.is_removed {
+                    Command::RemovePeer(LEAVER)
+                } else {
+                    Command::AddPeer(LEAVER, String::new())
+                };
+                Arc::make_mut(&mut self.hosts[1]).machine.operate(&command);
+            }
+            Fault::Pause(_) | Fault::LoseDatagrams | Fault::ReorderDatagrams => {}
+        }
+        self.work();
+    }
+
+    fn work(&mut self) {
+        for host in self.hosts.iter_mut().map(Arc::make_mut) {
+            host.machine.tell(ClusterInput::Alive);
+            host.machine.work(&mut self.judge);
+        }
+    }
+
+    /// Gives the machines at these places the new rings that they are in.
+    fn form_rings(&mut self, places: Vec<usize>) {
+        for at in places {
+            let groups = self.hosts[at].groups.iter();
+            let members: BTreeMap<_, _> = groups
+                .map(|group| (group.clone(), self.members(at, group)))
+                .collect();
+            let members = members
+                .into_iter()
+                .map(|(group, members)| Delivery::Members(group, members));
+            Arc::make_mut(&mut self.hosts[at]).deliveries =
+                [Delivery::Break].into_iter().chain(members).collect();
+        }
+    }
+
+    /// Returns the nodes in a group, within the ring of the machine at `at`.
+    fn members(&self, at: usize, group: &GroupName) -> BTreeSet<u32> {
+        let mates = self
+            .mates(at, self.rings)
+            .into_iter()
+            .map(|it| &self.hosts[it]);
+        mates
+            .filter(|it| it.groups.contains(group))
+            .map(|it| it.machine.node)
+            .collect()
+    }
+
+    /// Returns true if the cluster has had its time to react to the last fault.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.now >= self.end || self.judge.violation.is_some()
+    }
+
+    /// Gives the next machine that has work a turn, or else moves the clock on. Returns false once the cluster is settled.
+    pub(crate) fn step(&mut self) -> bool {
+        let count = self.hosts.len();
+        let running = (0..count).map(|it| (self.next + it) % count);
+        let mut running = running.filter(|at| self.fault != Some(Fault::Pause(*at)));
+        if let Some(at) = running
+            .clone()
+            .find(|at| self.hosts[*at].has_work(self.now))
+        {
+            self.next = at + 1;
+            self.turn(at);
+        } else {
+            let deadlines = running.by_ref().filter_map(|at| self.hosts[at].deadline());
+            self.now = deadlines.fold(self.end, Duration::min);
+        }
+        !self.is_settled()
+    }
+
+    /// Lets a machine finish the work on its disk, and handle all that has arrived. What it sends and saves waits for later turns.
+    fn turn(&mut self, at: usize) {
+        let (now, host) = (self.now, Arc::make_mut(&mut self.hosts[at]));
+        let local = host.local(now);
+        host.machine.run_disk(host.machine.disk_jobs());
+        host.machine.run_program(&mut self.judge);
+        let coordinator = &mut host.coordinator;
+        while let Some(input) = host.machine.take_input() {
+            coordinator
+                .handle_input(local, input)
+                .expect("each replica is opened once");
+        }
+        for delivery in host.deliveries.drain(..) {
+            match delivery {
+                Delivery::Break => coordinator.on_ring_break(local),
+                Delivery::Members(group, members) => {
+                    _ = coordinator.on_members(local, &group, members)
+                }
+                Delivery::Message(group, from, payload) => {
+                    _ = coordinator.on_message(local, &group, from, &payload)
+                }
+            }
+        }
+        for datagram in host.datagrams.drain(..) {
+            coordinator.on_datagram(local, &datagram);
+        }
+        coordinator.on_timeout(local);
+        let (mut datagrams, mut requests, rate) = (Vec::new(), Vec::new(), host.rate);
+        while let Some(output) = coordinator.poll_output(local) {
+            match output {
+                Output::Transmit { to, bytes } => datagrams.push((to, bytes)),
+                output => host.machine.on_output(
+                    now,
+                    output,
+                    |until| until * 1000 / rate,
+                    &mut self.judge,
+                ),
+            }
+        }
+        while let Some(request) = coordinator.next_ring_request() {
+            requests.push(request.clone());
+            coordinator.ring_request_taken();
+        }
+        coordinator.check();
+        datagrams
+            .into_iter()
+            .for_each(|(to, bytes)| self.transmit(at, to, bytes));
+        requests
+            .into_iter()
+            .for_each(|request| self.order(at, request));
+    }
+
+    fn transmit(&mut self, from: usize, to: u32, bytes: Bytes) {
+        let mut mates = self.mates(from, self.rings).into_iter();
+        match (
+            mates.find(|at| self.hosts[*at].machine.node == to),
+            self.fault,
+        ) {
+            (None, _) | (_, Some(Fault::LoseDatagrams)) => {}
+            (Some(at), Some(Fault::ReorderDatagrams)) => self.held.push((at, bytes)),
+            (Some(at), _) => Arc::make_mut(&mut self.hosts[at])
+                .datagrams
+                .push_back(bytes),
+        }
+    }
+
+    /// Appends a machine's request to the order of its ring.
+    fn order(&mut self, from: usize, request: RingRequest) {
+        let host = Arc::make_mut(&mut self.hosts[from]);
+        let (group, delivery) = match request {
+            RingRequest::Multicast(group, payload) => (
+                group.clone(),
+                Delivery::Message(group, host.machine.node, payload),
+            ),
+            RingRequest::Join(group) | RingRequest::Leave(group) => {
+                if !host.groups.remove(&group) {
+                    host.groups.insert(group.clone());
+                }
+                (
+                    group.clone(),
+                    Delivery::Members(group.clone(), self.members(from, &group)),
+                )
+            }
+        };
+        for at in self.mates(from, self.rings) {
+            if self.hosts[at].groups.contains(&group) {
+                Arc::make_mut(&mut self.hosts[at])
+                    .deliveries
+                    .push_back(delivery.clone());
+            }
+        }
+    }
+
+    /// Returns true if the replacement has had a command acknowledged.
+    pub(crate) fn has_spare_written(&self) -> bool {
+        self.hosts
+            .get(SPARE)
+            .is_some_and(|it| it.machine.writes(LEDGER) > 0)
+    }
+}

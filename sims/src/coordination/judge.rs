@@ -1,0 +1,211 @@
+//! Checks what the programs see. It knows nothing of the protocol.
+//!
+//! Each replica's state is a list, and each command appends a unique number and returns its position. The positions order all commands, so
+//! a history is linearizable (Herlihy and Wing, "Linearizability", 1990) if all replicas have the same numbers at the same positions, no
+//! command gets a position before one that was answered earlier, and no read misses such a position.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ringwright_node::coordination::ReplicaId;
+
+/// A promise to the programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Property {
+    /// At no time do two programs have a valid term for one item.
+    OneOwner,
+    /// Each term of an item has a higher token than the one before it, and no command of an earlier term follows one of a later term.
+    RisingTokens,
+    /// Replicas agree, and every later command and read comes after each command that was acknowledged.
+    NoWriteLost,
+}
+
+/// A leadership or a shard, by its fence's name.
+type Item = Vec<u8>;
+
+/// What is known of one replica's list.
+#[derive(Clone, Debug, Default, Hash)]
+struct Ledger {
+    /// The longest list that any replica has had.
+    list: Vec<u64>,
+    /// The highest position that any program was told of.
+    known: u64,
+    /// The token of the last command that a leader has issued, in the order of the list.
+    token: u64,
+}
+
+/// The terms of one process.
+#[derive(Clone, Debug, Default, Hash)]
+struct Owner {
+    /// Its items, by token.
+    items: BTreeMap<u64, Item>,
+    /// When its lease ends, by the world's clock.
+    until: Duration,
+}
+
+/// Watches all programs of a cluster.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Judge {
+    /// The lists, by replica.
+    ledgers: BTreeMap<ReplicaId, Ledger>,
+    /// The processes that run, by the numbers of their machines.
+    owners: BTreeMap<u32, Owner>,
+    /// The last token of each item.
+    tokens: BTreeMap<Item, u64>,
+    /// The token under which each command was issued, by the command's number from 1; 0 for a command without a fence.
+    commands: Vec<u64>,
+    /// The first property that was broken, and how.
+    pub violation: Option<(Property, String)>,
+    /// The number of terms that were won.
+    pub terms: u64,
+    /// The number of commands that were acknowledged.
+    pub writes: u64,
+    /// The number of replicas that have stopped because their disks were retired.
+    pub retirements: u64,
+}
+
+impl Judge {
+    fn fail(&mut self, property: Property, how: String) {
+        self.violation.get_or_insert((property, how));
+    }
+
+    /// Returns a new command, which is issued under this token, or with 0 under none.
+    pub(super) fn new_command(&mut self, token: u64) -> u64 {
+        self.commands.push(token);
+        self.commands.len() as u64
+    }
+
+    /// Returns the highest position of a replica that any program was told of.
+    pub(super) fn known(&self, replica: ReplicaId) -> u64 {
+        self.ledgers.get(&replica).map_or(0, |it| it.known)
+    }
+
+    /// A machine's copy of a replica has this list, of which the numbers from place `from` on are new.
+    pub(super) fn on_list(&mut self, machine: u32, replica: ReplicaId, list: &[u64], from: usize) {
+        for (at, &number) in list.iter().enumerate().skip(from) {
+            let ledger = self.ledgers.entry(replica).or_default();
+            if let Some(&other) = ledger.list.get(at) {
+                if other != number {
+                    let how = format!(
+                        "machine {machine} has command {number} at position {}, in place of {other}",
+                        at + 1
+                    );
+                    return self.fail(Property::NoWriteLost, how);
+                }
+                continue;
+            }
+            if ledger.list.contains(&number) {
+                return self.fail(
+                    Property::NoWriteLost,
+                    format!("command {number} is applied twice"),
+                );
+            }
+            ledger.list.push(number);
+            let index = usize::try_from(number - 1).expect("commands are few");
+            let (token, last) = (self.commands.get(index).copied().unwrap_or(0), ledger.token);
+            ledger.token = token.max(last);
+            if token != 0 && token < last {
+                return self.fail(
+                    Property::RisingTokens,
+                    format!("a command with token {token} follows one with {last}"),
+                );
+            }
+        }
+    }
+
+    /// A program is told that a replica has at least `position` commands. `least` is what it must have, by what was known at the call.
+    pub(super) fn on_position(
+        &mut self,
+        machine: u32,
+        replica: ReplicaId,
+        position: u64,
+        least: u64,
+    ) {
+        let ledger = self.ledgers.entry(replica).or_default();
+        ledger.known = ledger.known.max(position);
+        if position < least {
+            self.fail(
+                Property::NoWriteLost,
+                format!(
+                    "machine {machine} is told of position {position}, and not of {least} or more"
+                ),
+            );
+        }
+    }
+
+    /// A replica has found that it has committed entries that the others lack.
+    pub(super) fn on_divergence(&mut self, machine: u32) {
+        self.fail(
+            Property::NoWriteLost,
+            format!("machine {machine} has committed entries that the others have lost"),
+        );
+    }
+
+    pub(super) fn on_won(&mut self, now: Duration, machine: u32, item: Item, token: u64) {
+        self.terms += 1;
+        if let Some(last) = self
+            .tokens
+            .insert(item.clone(), token)
+            .filter(|last| *last >= token)
+        {
+            self.fail(
+                Property::RisingTokens,
+                format!("machine {machine} wins token {token} after {last}"),
+            );
+        }
+        self.owners
+            .entry(machine)
+            .or_default()
+            .items
+            .insert(token, item);
+        self.check_owners(now, machine);
+    }
+
+    pub(super) fn on_lost(&mut self, machine: u32, token: u64) {
+        self.owners.entry(machine).or_default().items.remove(&token);
+    }
+
+    /// A machine's lease now ends at this time of the world.
+    pub(super) fn on_lease(&mut self, now: Duration, machine: u32, until: Duration) {
+        self.owners.entry(machine).or_default().until = until;
+        self.check_owners(now, machine);
+    }
+
+    /// A machine's process has ended.
+    pub(super) fn on_end(&mut self, machine: u32) {
+        self.owners.remove(&machine);
+    }
+
+    /// Two terms can only begin to overlap when one of them is won or extended.
+    fn check_owners(&mut self, now: Duration, machine: u32) {
+        let own = &self.owners[&machine];
+        let shares_item = |other: &Owner| {
+            other
+                .items
+                .values()
+                .any(|item| own.items.values().any(|it| it == item))
+        };
+        let mut others = self
+            .owners
+            .iter()
+            .filter(|(number, it)| **number != machine && it.until > now);
+        if let Some((other, _)) = others.find(|(_, it)| own.until > now && shares_item(it)) {
+            self.fail(
+                Property::OneOwner,
+                format!("machines {machine} and {other} own an item together at {now:?}"),
+            );
+        }
+    }
+
+    /// Returns the machine whose term for an item is valid now, and its token.
+    pub fn owner(&self, now: Duration, group: &str) -> Option<(u32, u64)> {
+        let mut valid = self.owners.iter().filter(|(_, it)| it.until > now);
+        valid.find_map(|(machine, owner)| {
+            let (token, _) = owner
+                .items
+                .iter()
+                .find(|(_, item)| item.starts_with(group.as_bytes()))?;
+            Some((*machine, *token))
+        })
+    }
+}

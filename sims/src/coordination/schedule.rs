@@ -1,0 +1,601 @@
+//! Runs programs with a leader, shards and replicas on the fast engine, under faults that a seed draws.
+//!
+//! The worlds and the times are those of the search in `ringwright-turmoil`. That search runs the production code, with its links, files
+//! and handles; this one runs the sans-IO node alone, and is many times as fast.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use ringwright_node::coordination::registry::Command;
+use ringwright_node::coordination::replica::Trust;
+use ringwright_node::coordination::{ClusterInput, HEARTBEATS, ReplicaId};
+use ringwright_node::{Instant, NodeId};
+
+use super::judge::Judge;
+use super::machine::{Disk, HANG_TIMEOUT, LEADER, LEDGER, Machine, SHARDS};
+use crate::script::{Link, Store, Verb};
+use crate::{Rng, Settings, Step, World};
+
+/// A replica that each program opens at a time of its own, in the middle of the faults.
+const LATE: ReplicaId = ReplicaId(2);
+/// A replica that the healthy majority opens after the faults, while the other machines are off.
+const LAST: ReplicaId = ReplicaId(3);
+
+/// The time in which faults begin, and the time after the last one has ended.
+const STORM: Duration = Duration::from_secs(12);
+const CALM: Duration = Duration::from_secs(10);
+/// One-way latencies and times of a sync in ms, of which each seed draws one; and the longest times of faults.
+const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
+const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
+const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
+const SLOW_SYNC: Duration = Duration::from_secs(2);
+/// The time between two commands of a program.
+const WORK_PERIOD: Duration = Duration::from_millis(300);
+/// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest world.
+const RECOVERY_MAX: Duration = Duration::from_mins(3);
+
+/// What happens to a machine for a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Kind {
+    Crash,
+    /// All machines crash.
+    Blackout,
+    Pause,
+    Cut,
+    CutFromOne,
+    Deaf,
+    /// Its datagrams are lost, repeated and reordered.
+    Lossy,
+    SlowDisk,
+    /// Its disk finishes nothing.
+    FullDisk,
+    /// Its program does nothing, while its node goes on.
+    Hang,
+    /// Its program drops its leadership and its shards, and offers again afterwards.
+    DroppedHandles,
+    /// It is removed from the peers, and added again.
+    Resize,
+    /// It boots with an empty disk.
+    Replaced,
+    /// It boots with an empty disk, and afterwards with the disk that it had before.
+    OldDiskReturns,
+    /// It boots with a copy of its disk from before the faults.
+    OldBackup,
+    /// It boots with logs that it finds damaged.
+    Damaged,
+    /// A machine of another cluster stands in its place.
+    Neighbour,
+}
+
+impl Kind {
+    const MACHINES: &[Self] = &[
+        Self::Crash,
+        Self::Blackout,
+        Self::Pause,
+        Self::Cut,
+        Self::CutFromOne,
+        Self::Deaf,
+        Self::Lossy,
+        Self::SlowDisk,
+        Self::FullDisk,
+        Self::Hang,
+        Self::DroppedHandles,
+        Self::Resize,
+    ];
+    /// These only hit a minority of the machines.
+    const DISKS: &[Self] = &[
+        Self::Replaced,
+        Self::OldDiskReturns,
+        Self::OldBackup,
+        Self::Damaged,
+        Self::Neighbour,
+    ];
+}
+
+#[derive(Clone, Debug)]
+struct Fault {
+    kind: Kind,
+    /// The machine.
+    node: u32,
+    /// The other machine of a cut from one.
+    other: u32,
+    /// When it begins, from the beginning of the faults.
+    start: Duration,
+    /// When it ends.
+    end: Duration,
+}
+
+/// A machine, and what the faults have made of it.
+struct Host {
+    machine: Machine,
+    /// True while its program runs.
+    is_on: bool,
+    /// When its disk finishes the jobs that it has begun, and their number.
+    writing: Option<(Duration, usize)>,
+    /// When its program next issues a command.
+    works_at: Duration,
+    /// When its program last sent a heartbeat.
+    alive_at: Duration,
+    /// When its program opens the replica [`LATE`].
+    opens_at: Duration,
+    /// Its disk from before the faults.
+    backup: Disk,
+    /// The disks that were taken out, and will return.
+    shelf: Vec<Disk>,
+}
+
+/// What a run has done.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Passed {
+    /// The terms that were won.
+    pub terms: u64,
+    /// The commands that were acknowledged.
+    pub writes: u64,
+    /// The replicas that have stopped because their disks were retired.
+    pub retirements: u64,
+}
+
+struct Run {
+    world: Step,
+    rng: Rng,
+    judge: Judge,
+    hosts: BTreeMap<u32, Host>,
+    /// The list of peers that every program has.
+    peers: BTreeSet<u32>,
+    /// The properties of each path without faults.
+    link: Link,
+    /// The time of a sync on a sound disk.
+    sync_time: Duration,
+    /// All faults of the run.
+    faults: Vec<Fault>,
+    /// The indices of the faults that last now.
+    active: BTreeSet<usize>,
+}
+
+/// Runs the schedule of a seed.
+///
+/// # Errors
+/// If a property is broken, or the cluster doesn't serve after the faults. The text has the world and its faults.
+///
+/// # Panics
+/// If an invariant of a node doesn't hold.
+pub fn run(seed: u64) -> Result<Passed, String> {
+    let mut run = Run::new(seed, if seed % 4 == 1 { 5 } else { 3 });
+    run.play().map_err(|mut why| {
+        let (latency, sync) = (run.link.delay, run.sync_time);
+        let _ = write!(
+            why,
+            "\n{} nodes, a latency of {latency:?}, syncs of {sync:?}",
+            run.hosts.len()
+        );
+        for Fault {
+            kind,
+            node,
+            other,
+            start,
+            end,
+        } in &run.faults
+        {
+            let _ = write!(
+                why,
+                "\n  {start:7.3?} to {end:7.3?}: {kind:?} of node {node} (other: {other})"
+            );
+        }
+        why
+    })?;
+    let Judge {
+        terms,
+        writes,
+        retirements,
+        ..
+    } = run.judge;
+    Ok(Passed {
+        terms,
+        writes,
+        retirements,
+    })
+}
+
+/// Returns a node's disk in another cluster of this many nodes.
+fn foreign_disk(count: usize, node: u32) -> Disk {
+    static CLUSTERS: [OnceLock<Vec<Disk>>; 2] = [OnceLock::new(), OnceLock::new()];
+    let disks = CLUSTERS[usize::from(count > 3)].get_or_init(|| {
+        let mut run = Run::new(u64::MAX, u32::try_from(count).expect("few nodes"));
+        run.start().expect("a cluster without faults serves");
+        run.hosts.into_values().map(|it| it.machine.disk).collect()
+    });
+    disks[node as usize - 1].clone()
+}
+
+impl Run {
+    fn new(seed: u64, count: u32) -> Self {
+        let mut rng = Rng::new(seed);
+        let mut settings = Settings::new(count, rng.bits());
+        settings.clock_error = *rng.pick(&[0, 100, 10_000]);
+        let latency = Duration::from_millis(*rng.pick(&LATENCIES));
+        let host = |node| Host {
+            machine: Machine::new(node, node),
+            is_on: false,
+            writing: None,
+            works_at: Duration::ZERO,
+            alive_at: Duration::ZERO,
+            opens_at: Duration::MAX,
+            backup: Disk::default(),
+            shelf: Vec::new(),
+        };
+        Self {
+            world: Step::new(&settings),
+            judge: Judge::default(),
+            hosts: (1..=count).map(|node| (node, host(node))).collect(),
+            peers: (1..=count).collect(),
+            link: Link {
+                delay: latency,
+                jitter: latency / 4,
+                ..Link::default()
+            },
+            sync_time: Duration::from_millis(*rng.pick(&SYNC_TIMES)),
+            faults: Vec::new(),
+            active: BTreeSet::new(),
+            rng,
+        }
+    }
+
+    fn now(&self) -> Duration {
+        self.world.now().since(Instant::ZERO)
+    }
+
+    fn host(&mut self, node: u32) -> &mut Host {
+        self.hosts.get_mut(&node).expect("the node exists")
+    }
+
+    fn has(&self, node: u32, kind: Kind) -> bool {
+        let mut active = self.active.iter().map(|at| &self.faults[*at]);
+        active.any(|it| it.kind == kind && (it.node == node || kind == Kind::Blackout))
+    }
+
+    /// Founds the cluster, and waits until every disk has its vote.
+    fn start(&mut self) -> Result<(), String> {
+        self.update_links();
+        self.update_hosts();
+        let all = self.peers.clone();
+        self.until_served(&all, LEDGER)
+    }
+
+    fn play(&mut self) -> Result<(), String> {
+        self.start()?;
+        let (start, victims) = (self.now(), self.draw_faults());
+        for host in self.hosts.values_mut() {
+            host.backup = host.machine.disk.clone();
+            host.opens_at = start + self.rng.duration(STORM * 2);
+        }
+        let edges = self
+            .faults
+            .iter()
+            .enumerate()
+            .flat_map(|(at, it)| [(it.start, at), (it.end, at)]);
+        for (time, at) in edges.collect::<BTreeSet<_>>() {
+            self.pass_until(start + time)?;
+            self.toggle(at);
+        }
+        self.pass_until(self.now() + CALM)?;
+        let all = self.peers.clone();
+        self.until_served(&all, LEDGER)?;
+        // A majority is enough for all that the programs do, even for a new replica.
+        let rest = &all - &victims;
+        for node in victims {
+            self.switch_off(node);
+        }
+        for &node in &rest {
+            let seed = self.rng.bits();
+            self.host(node).machine.open(LAST, &all, seed);
+        }
+        self.until_served(&rest, LAST)
+    }
+
+    /// Draws the faults. Returns a minority of the nodes, which has all that lose data.
+    fn draw_faults(&mut self) -> BTreeSet<u32> {
+        let (rng, all) = (&mut self.rng, Vec::from_iter(self.peers.iter().copied()));
+        let mut kinds: Vec<Kind> = (0..rng.range(1, 4))
+            .map(|_| *rng.pick(Kind::MACHINES))
+            .collect();
+        let mut victims: Vec<u32> = (0..all.len() / 2).map(|_| *rng.pick(&all)).collect();
+        // While one of five nodes is removed, two are no minority; and one of two never is.
+        if kinds.contains(&Kind::Resize) {
+            victims.truncate(1);
+        }
+        if all.len() > 3 || !kinds.contains(&Kind::Resize) {
+            kinds.extend((0..rng.below(4)).map(|_| *rng.pick(Kind::DISKS)));
+        }
+        for _ in 0..rng.range(1, 8) {
+            let (kind, start) = (*rng.pick(&kinds), rng.duration(STORM));
+            let node = match kind {
+                Kind::Resize => all[all.len() - 1],
+                _ if Kind::DISKS.contains(&kind) => *rng.pick(&victims),
+                _ => *rng.pick(&all),
+            };
+            let (other, longest) = (*rng.pick(&all), Duration::from_millis(*rng.pick(&LENGTHS)));
+            let end = start + Duration::from_millis(1) + rng.duration(longest);
+            self.faults.push(Fault {
+                kind,
+                node,
+                other,
+                start,
+                end,
+            });
+        }
+        victims.into_iter().collect()
+    }
+
+    /// Begins or ends a fault.
+    fn toggle(&mut self, at: usize) {
+        let begins = self.active.insert(at) || !self.active.remove(&at);
+        let Fault { kind, node, .. } = self.faults[at];
+        let count = self.hosts.len();
+        if Kind::DISKS.contains(&kind)
+            && (begins || matches!(kind, Kind::OldDiskReturns | Kind::Neighbour))
+        {
+            self.switch_off(node);
+            let Host {
+                machine,
+                backup,
+                shelf,
+                ..
+            } = self.host(node);
+            let disk = &mut machine.disk;
+            match kind {
+                _ if !begins => *disk = shelf.pop().expect("the fault has taken a disk out"),
+                Kind::OldDiskReturns => shelf.push(std::mem::take(disk)),
+                Kind::Neighbour => shelf.push(std::mem::replace(disk, foreign_disk(count, node))),
+                Kind::OldBackup => {
+                    disk.clone_from(backup);
+                    disk.doubt(Trust::Copied);
+                }
+                Kind::Damaged => disk.doubt(Trust::Damaged),
+                _ => *disk = Disk::default(),
+            }
+        }
+        let host = self.host(node);
+        if kind == Kind::DroppedHandles && host.is_on {
+            for (group, count) in [(LEADER, 1), (SHARDS, 4)] {
+                if begins {
+                    host.machine.tell(ClusterInput::Resign(group.into()));
+                } else {
+                    host.machine.offer(group, count);
+                }
+            }
+        }
+        self.update_links();
+        self.update_hosts();
+    }
+
+    fn switch_off(&mut self, node: u32) {
+        self.world.apply(&Verb::Crash(NodeId(node)));
+        let host = self.hosts.get_mut(&node).expect("the node exists");
+        host.machine.crash(&mut self.judge);
+        (host.is_on, host.writing) = (false, None);
+    }
+
+    fn boot(&mut self, node: u32) {
+        // The ring's sequence is stored beside the logs, but any loss of it is harmless.
+        self.world.apply(&Verb::Start {
+            node: NodeId(node),
+            store: Store::Kept,
+        });
+        let (seed, now) = (self.rng.bits(), self.now());
+        let host = self.hosts.get_mut(&node).expect("the node exists");
+        if host.machine.disk.is_retired {
+            // An operator does what the node's message says.
+            host.machine.disk = Disk::default();
+        }
+        host.machine.boot(&self.peers, seed);
+        host.machine.open(LEDGER, &self.peers, seed);
+        host.machine.offer(LEADER, 1);
+        host.machine.offer(SHARDS, 4);
+        (host.is_on, host.works_at, host.alive_at) =
+            (true, now + self.rng.duration(WORK_PERIOD), now);
+    }
+
+    fn update_hosts(&mut self) {
+        for node in self.peers.clone() {
+            let is_on = !self.has(node, Kind::Crash) && !self.has(node, Kind::Blackout);
+            match (self.hosts[&node].is_on, is_on) {
+                (true, false) => self.switch_off(node),
+                (false, true) => self.boot(node),
+                _ => {}
+            }
+            let (id, is_paused) = (NodeId(node), self.has(node, Kind::Pause));
+            self.world.apply(&if is_paused {
+                Verb::Pause(id)
+            } else {
+                Verb::Resume(id)
+            });
+            self.take_outputs();
+        }
+    }
+
+    fn update_links(&mut self) {
+        for (&from, &to) in self
+            .peers
+            .iter()
+            .flat_map(|from| self.peers.iter().map(move |to| (from, to)))
+        {
+            let mut active = self.active.iter().map(|at| &self.faults[*at]);
+            let is_pair =
+                |it: &Fault| [(it.node, it.other), (it.other, it.node)].contains(&(from, to));
+            let mut link = self.link.clone();
+            link.cut = active.any(|it| it.kind == Kind::CutFromOne && is_pair(it))
+                || self.has(from, Kind::Cut)
+                || self.has(to, Kind::Cut)
+                || self.has(to, Kind::Deaf);
+            if self.has(from, Kind::Lossy) || self.has(to, Kind::Lossy) {
+                (link.loss, link.duplicate, link.reorder, link.late) =
+                    (100, 50, 100, Duration::from_millis(200));
+            }
+            if from != to {
+                self.world.apply(&Verb::Link {
+                    from: vec![NodeId(from)],
+                    to: vec![NodeId(to)],
+                    link,
+                });
+            }
+        }
+    }
+
+    /// Hands the nodes' outputs to their machines.
+    fn take_outputs(&mut self) {
+        let now = self.now();
+        for (id, output) in self.world.take_coordinated() {
+            let host = self.hosts.get_mut(&id.0).expect("the node exists");
+            let global = |local| self.world.global_time(id, local);
+            host.machine.on_output(now, output, global, &mut self.judge);
+        }
+    }
+
+    /// Lets a machine do all that is due. Returns when it next has something to do.
+    fn turn(&mut self, node: u32) -> Duration {
+        let (now, id) = (self.now(), NodeId(node));
+        if !self.hosts[&node].is_on || self.world.is_paused(id) {
+            return Duration::MAX;
+        }
+        let (hangs, is_full) = (self.has(node, Kind::Hang), self.has(node, Kind::FullDisk));
+        let sync_time = if self.has(node, Kind::SlowDisk) {
+            SLOW_SYNC
+        } else {
+            self.sync_time
+        };
+        if self.hosts[&node].works_at <= now {
+            self.host(node).works_at = now + WORK_PERIOD;
+            if self.hosts[&node].machine.disk.is_retired {
+                self.switch_off(node);
+                self.boot(node);
+            } else if !hangs {
+                self.work(node);
+            }
+        }
+        loop {
+            let host = self.hosts.get_mut(&node).expect("the node exists");
+            if let Some((_, count)) = host.writing.take_if(|(at, _)| *at <= now && !is_full) {
+                host.machine.run_disk(count);
+            }
+            if !hangs {
+                host.machine.run_program(&mut self.judge);
+            }
+            let jobs = host.machine.disk_jobs();
+            host.writing = host
+                .writing
+                .or((jobs > 0).then_some((now + sync_time, jobs)));
+            let Some(input) = host.machine.take_input() else {
+                let written = host
+                    .writing
+                    .filter(|_| !is_full)
+                    .map_or(Duration::MAX, |it| it.0);
+                return written.min(host.works_at);
+            };
+            self.world.coordinate(id, input);
+            self.take_outputs();
+        }
+    }
+
+    /// Lets a program issue commands, send its heartbeat, and bring the peers into line with what the operator wants.
+    fn work(&mut self, node: u32) {
+        let (now, seed) = (self.now(), self.rng.bits());
+        let last = self.peers.last().copied().unwrap_or(node);
+        let (is_wanted, running) = (!self.has(last, Kind::Resize), self.world.node(NodeId(node)));
+        let running = running.expect("the machine is on");
+        running.check();
+        let view = running
+            .coordinator()
+            .and_then(|it| it.view())
+            .filter(|it| it.is_current);
+        let is_peer = view.map(|it| it.registry.peers().contains_key(&last));
+        let host = self.hosts.get_mut(&node).expect("the node exists");
+        match (is_peer, is_wanted) {
+            (Some(true), false) => host.machine.operate(&Command::RemovePeer(last)),
+            (Some(false), true) => host.machine.operate(&Command::AddPeer(last, String::new())),
+            _ => {}
+        }
+        if now >= host.alive_at + HANG_TIMEOUT / HEARTBEATS / 2 {
+            host.alive_at = now;
+            host.machine.tell(ClusterInput::Alive);
+        }
+        if now >= host.opens_at {
+            host.machine.open(LATE, &self.peers, seed);
+        }
+        host.machine.work(&mut self.judge);
+    }
+
+    /// Runs until this time.
+    fn pass_until(&mut self, end: Duration) -> Result<(), String> {
+        while self.now() < end {
+            let nodes = 1..=u32::try_from(self.hosts.len()).expect("few nodes");
+            let next = nodes.map(|node| self.turn(node)).fold(end, Duration::min);
+            // Most steps only concern the ring.
+            while self.world.step(Instant::ZERO + next) && !self.world.has_coordinated() {}
+            self.take_outputs();
+            if let Some((property, how)) = &self.judge.violation {
+                return Err(format!("{property:?} at {:?}: {how}", self.now()));
+            }
+            self.check_hung_leader()?;
+        }
+        Ok(())
+    }
+
+    /// Fails if a program still leads after it has hung for too long.
+    fn check_hung_leader(&self) -> Result<(), String> {
+        let now = self.now();
+        match self.judge.owner(now, LEADER) {
+            Some((node, _))
+                if now > self.hosts[&node].alive_at + HANG_TIMEOUT * 2
+                    && !self.has_paused(node) =>
+            {
+                Err(format!(
+                    "node {node} still leads at {now:?}, although its program hangs"
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns true if a node is paused at some time. It notices no hang then, and its lease may outlast the pause.
+    fn has_paused(&self, node: u32) -> bool {
+        self.faults
+            .iter()
+            .any(|it| it.kind == Kind::Pause && it.node == node)
+    }
+
+    /// Runs until each of these nodes has its votes, and has had another command of this replica acknowledged, and one leads.
+    fn until_served(&mut self, nodes: &BTreeSet<u32>, replica: ReplicaId) -> Result<(), String> {
+        let end = self.now() + RECOVERY_MAX;
+        let writes: BTreeMap<_, _> = nodes
+            .iter()
+            .map(|node| (*node, self.hosts[node].machine.writes(replica)))
+            .collect();
+        loop {
+            let status = |node: u32, id| self.world.node(NodeId(node))?.coordinator()?.status(id);
+            let serves = |node: &u32| {
+                let has_vote =
+                    |id| status(*node, id).is_some_and(|it| it.has_vote && it.voters == self.peers);
+                let count = self.hosts[node].machine.writes(replica);
+                count > 0
+                    && count != writes[node]
+                    && [ReplicaId::REGISTRY, LEDGER, replica]
+                        .into_iter()
+                        .all(has_vote)
+            };
+            let idle = nodes.iter().find(|node| !serves(node));
+            if idle.is_none() && self.judge.owner(self.now(), LEADER).is_some() {
+                return Ok(());
+            }
+            if self.now() > end {
+                let node = idle.or(nodes.first()).copied().unwrap_or(1);
+                let (registry, own) = (status(node, ReplicaId::REGISTRY), status(node, replica));
+                return Err(format!(
+                    "node {node} doesn't serve at {end:?}, or nobody leads:\n{registry:?}\n{own:?}"
+                ));
+            }
+            self.pass_until(self.now() + WORK_PERIOD)?;
+        }
+    }
+}

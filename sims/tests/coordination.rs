@@ -1,0 +1,60 @@
+//! Programs with a leader, shards and replicas on the fast engine. `RINGWRIGHT_SCHEDULES` sets the number of schedules, and
+//! `RINGWRIGHT_SEED` replays one.
+
+use std::panic::catch_unwind;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::thread;
+
+use ringwright_sims::coordination::schedule::{self, Passed};
+use ringwright_turmoil::internal::panic_text;
+
+fn number(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|it| it.parse().unwrap())
+}
+
+#[test]
+fn leaders_and_writes_outlast_replaced_machines() {
+    let first = number("RINGWRIGHT_SEED");
+    let count = number("RINGWRIGHT_SCHEDULES").unwrap_or(if first.is_some() { 1 } else { 60 });
+    let (next, end) = (
+        AtomicU64::new(first.unwrap_or(0)),
+        first.unwrap_or(0) + count,
+    );
+    let (total, failed) = (Mutex::new(Passed::default()), Mutex::new(Vec::new()));
+    let work = || {
+        let seeds = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        for seed in seeds.take_while(|seed| *seed < end) {
+            let result = catch_unwind(|| schedule::run(seed));
+            match result.unwrap_or_else(|panic| Err(panic_text(&*panic).into())) {
+                Ok(passed) => {
+                    let mut total = total.lock().unwrap();
+                    total.terms += passed.terms;
+                    total.writes += passed.writes;
+                    total.retirements += passed.retirements;
+                }
+                Err(why) => {
+                    eprintln!("seed {seed} fails: {why}");
+                    eprintln!(
+                        "replay: RINGWRIGHT_SEED={seed} cargo test -p ringwright-sims outlast_replaced"
+                    );
+                    failed.lock().unwrap().push(seed);
+                }
+            }
+        }
+    };
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    let (total, failed) = (total.into_inner().unwrap(), failed.into_inner().unwrap());
+    println!("{count} schedules: {total:?}");
+    assert!(failed.is_empty(), "these seeds fail: {failed:?}");
+    assert!(first.is_some() || total.writes > count * 100 && total.retirements > 0);
+}
+
+#[test]
+fn a_seed_always_does_the_same() {
+    assert_eq!(schedule::run(3), schedule::run(3));
+}

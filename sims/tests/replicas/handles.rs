@@ -1,0 +1,76 @@
+//! What dropped futures and handles leave behind, and what errors say.
+
+use std::io;
+use std::time::Duration;
+
+use ringwright::Effect;
+use ringwright::replica::ApplyError;
+use tokio::time::timeout;
+
+use super::{Lab, List, name};
+
+#[test]
+fn a_candidacy_ends_with_its_last_handle() {
+    let mut lab = Lab::new(3, 1);
+    lab.until_quorate(1, 3);
+    let term = lab.on(1, async |node| {
+        let _other = node.lead("indexer").await.unwrap();
+        node.lead("indexer").await.unwrap().won().await.unwrap()
+    });
+    let second = lab.lead(2);
+    lab.pass(Duration::from_secs(1));
+    assert!(!lab.leads(2, &second), "a term keeps its candidacy");
+    drop(term);
+    lab.pass(Duration::from_millis(100));
+    assert!(lab.leads(2, &second));
+}
+
+#[test]
+fn a_dropped_future_leaves_no_offer_and_no_replica() {
+    let mut lab = Lab::new(3, 1);
+    lab.until_quorate(1, 3);
+    lab.on(1, async |node| {
+        // Each future is polled once.
+        drop(timeout(Duration::ZERO, node.lead("indexer")).await);
+        drop(timeout(Duration::ZERO, node.assign("shards", 0..4)).await);
+        drop(timeout(Duration::ZERO, node.replica("list", List::default())).await);
+    });
+    let second = lab.lead(2);
+    let shards = lab.on(2, async |node| node.assign("shards", 0..4).await.unwrap());
+    lab.pass(Duration::from_secs(1));
+    assert!(lab.leads(2, &second));
+    assert_eq!(lab.on(2, async move |_| shards.owned().len()), 4);
+    let [first, ..] = &lab.lists::<3>();
+    assert_eq!(lab.add(first, "a"), Ok(1));
+}
+
+#[test]
+fn with_full_disks_the_error_names_the_disks() {
+    let mut lab = Lab::new(3, 1);
+    let [first, ..] = &lab.lists::<3>();
+    lab.add(first, "a").unwrap();
+    for id in 1..=3 {
+        lab.hosts.disk(&name(id)).set_full(true);
+    }
+    let error = lab.add(first, &"x".repeat(1 << 20)).unwrap_err();
+    assert_eq!(error.effect(), Effect::Unknown);
+    // After a new ring, the replica can't even begin a term.
+    lab.sim.partition("n1", "n2");
+    lab.sim.partition("n1", "n3");
+    lab.pass(Duration::from_secs(1));
+    lab.sim.repair("n1", "n2");
+    lab.sim.repair("n1", "n3");
+    lab.pass(Duration::from_secs(10));
+    let error = lab.add(first, "b").unwrap_err();
+    let ApplyError::Unavailable(waiting) = &error else {
+        panic!("{error}");
+    };
+    assert_eq!(
+        (error.effect(), waiting.disk_error),
+        (Effect::None, Some(io::ErrorKind::StorageFull))
+    );
+    assert_eq!(
+        error.to_string(),
+        "timeout: nothing was changed; this node can't write its log: no storage space; waiting for the disk or the program of nodes 1, 2, 3"
+    );
+}
