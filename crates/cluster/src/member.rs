@@ -393,7 +393,10 @@ impl Member {
         }
     }
 
-    /// Panics if an invariant doesn't hold.
+    /// Checks the invariants.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
     pub fn check(&self) {
         for (token, held) in &self.held {
             assert!(

@@ -292,7 +292,7 @@ impl Registry {
                 }
             }
             Command::Seen { epoch, by, .. } => {
-                self.seen.extend((epoch == self.epoch).then_some(by))
+                self.seen.extend((epoch == self.epoch).then_some(by));
             }
             Command::Offer {
                 process,
@@ -453,7 +453,10 @@ impl Registry {
         self.begin_epoch();
     }
 
-    /// Panics if an invariant doesn't hold.
+    /// Checks the invariants.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
     pub fn check(&self) {
         assert!(!self.voters().is_empty(), "the cluster has no voter");
         let mut nodes = BTreeSet::new();

@@ -45,7 +45,7 @@ fn changing_credentials_loses_no_message() {
     for knet in network.nodes.values() {
         assert_eq!(
             (knet.stats().dropped, knet.suite()),
-            ([0; 8], Suite::SECAUTH)
+            ([0; DropReason::KINDS], Suite::SECAUTH)
         );
     }
 }

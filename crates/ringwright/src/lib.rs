@@ -158,4 +158,5 @@ struct ProjectReadme;
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/embedding/cluster.md")]
 #[doc = include_str!("../../../docs/embedding/replicas.md")]
+#[doc = include_str!("../../../docs/embedding/kubernetes.md")]
 struct Book;

@@ -23,13 +23,20 @@ struct Bound {
     interruptions: u8,
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug)]
 struct State {
     world: World,
     /// What is left of the bound.
     left: Bound,
 }
 
+impl Hash for State {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (&self.world, self.left).hash(hasher);
+    }
+}
+
+/// The checker tells states apart by their hashes, so equality does the same.
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
         let [one, other] = [self, other].map(|state| {

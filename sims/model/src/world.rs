@@ -322,10 +322,10 @@ impl World {
             match delivery {
                 Delivery::Break => coordinator.on_ring_break(local),
                 Delivery::Members(group, members) => {
-                    _ = coordinator.on_members(local, &group, members)
+                    _ = coordinator.on_members(local, &group, members);
                 }
                 Delivery::Message(group, from, payload) => {
-                    _ = coordinator.on_message(local, &group, from, &payload)
+                    _ = coordinator.on_message(local, &group, from, &payload);
                 }
             }
         }
@@ -350,12 +350,12 @@ impl World {
             coordinator.ring_request_taken();
         }
         coordinator.check();
-        datagrams
-            .into_iter()
-            .for_each(|(to, bytes)| self.transmit(at, to, bytes));
-        requests
-            .into_iter()
-            .for_each(|request| self.order(at, request));
+        for (to, bytes) in datagrams {
+            self.transmit(at, to, bytes);
+        }
+        for request in requests {
+            self.order(at, request);
+        }
     }
 
     fn transmit(&mut self, from: usize, to: u32, bytes: Bytes) {

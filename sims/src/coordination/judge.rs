@@ -102,12 +102,12 @@ impl Judge {
             }
             ledger.list.push(number);
             let index = usize::try_from(number - 1).expect("commands are few");
-            let (token, last) = (self.commands.get(index).copied().unwrap_or(0), ledger.token);
-            ledger.token = token.max(last);
-            if token != 0 && token < last {
+            let (token, highest) = (self.commands.get(index).copied().unwrap_or(0), ledger.token);
+            ledger.token = token.max(highest);
+            if token != 0 && token < highest {
                 return self.fail(
                     Property::RisingTokens,
-                    format!("a command with token {token} follows one with {last}"),
+                    format!("a command with token {token} follows one with {highest}"),
                 );
             }
         }

@@ -273,6 +273,9 @@ impl Machine {
     }
 
     /// Carries out an output of the node, or queues it. `global` converts the node's times to the world's.
+    ///
+    /// # Panics
+    /// If a replica fails, or stops for another reason than a retired disk.
     pub fn on_output(
         &mut self,
         now: Duration,
@@ -284,13 +287,13 @@ impl Machine {
         match output {
             Output::Replica(id, output) => match output {
                 O::Load { .. } if id == ReplicaId::REGISTRY => {
-                    self.disk_jobs.push_back((id, DiskJob::Output(output)))
+                    self.disk_jobs.push_back((id, DiskJob::Output(output)));
                 }
                 O::Save { .. } | O::ReadPart(_) | O::WritePart { .. } => {
-                    self.disk_jobs.push_back((id, DiskJob::Output(output)))
+                    self.disk_jobs.push_back((id, DiskJob::Output(output)));
                 }
                 O::Apply(_) | O::Compact(_) | O::Load { .. } | O::Read(_) | O::Answer { .. } => {
-                    self.program_jobs.push_back((id, output))
+                    self.program_jobs.push_back((id, output));
                 }
                 O::Stop(why) => {
                     assert_eq!(why, Stop::Retired, "nobody has forced a replica");
@@ -333,6 +336,9 @@ impl Machine {
     }
 
     /// Lets the disk finish this number of jobs.
+    ///
+    /// # Panics
+    /// If fewer jobs wait.
     pub fn run_disk(&mut self, count: usize) {
         for (id, job) in self.disk_jobs.drain(..count) {
             let disk = &mut self.disk;
@@ -374,6 +380,9 @@ impl Machine {
     }
 
     /// Lets the program do all that waits for it.
+    ///
+    /// # Panics
+    /// If the node asks for something that it must not, such as a file that it has never written.
     pub fn run_program(&mut self, judge: &mut Judge) {
         while let Some((id, output)) = self.program_jobs.pop_front() {
             let (open, machine) = (self.replicas.entry(id).or_default(), self.number);

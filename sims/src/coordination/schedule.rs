@@ -8,9 +8,9 @@ use std::fmt::Write;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use ringwright_node::coordination::registry::Command;
+use ringwright_node::coordination::registry::{Command, Loss};
 use ringwright_node::coordination::replica::Trust;
-use ringwright_node::coordination::{ClusterInput, HEARTBEATS, ReplicaId};
+use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
 
 use super::judge::Judge;
@@ -23,13 +23,17 @@ const LATE: ReplicaId = ReplicaId(2);
 /// A replica that the healthy majority opens after the faults, while the other machines are off.
 const LAST: ReplicaId = ReplicaId(3);
 
-/// The time in which faults begin, and the time after the last one has ended.
+/// The time in which faults begin.
 const STORM: Duration = Duration::from_secs(12);
+/// The time that a run goes on after the last fault has ended.
 const CALM: Duration = Duration::from_secs(10);
-/// One-way latencies and times of a sync in ms, of which each seed draws one; and the longest times of faults.
+/// One-way latencies in ms, of which each seed draws one.
 const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
+/// Times of a sync in ms, of which each seed draws one.
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
+/// Upper limits for a fault's length in ms, of which each fault draws one.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
+/// The time of a sync on a slow disk.
 const SLOW_SYNC: Duration = Duration::from_secs(2);
 /// The time between two commands of a program.
 const WORK_PERIOD: Duration = Duration::from_millis(300);
@@ -83,6 +87,13 @@ impl Kind {
         Self::Hang,
         Self::DroppedHandles,
         Self::Resize,
+    ];
+    /// These leave the nodes and the network alone, so they must cost no lease.
+    const BESIDE_THE_NODE: &[Self] = &[
+        Self::SlowDisk,
+        Self::FullDisk,
+        Self::Hang,
+        Self::DroppedHandles,
     ];
     /// These only hit a minority of the machines.
     const DISKS: &[Self] = &[
@@ -152,6 +163,10 @@ struct Run {
     faults: Vec<Fault>,
     /// The indices of the faults that last now.
     active: BTreeSet<usize>,
+    /// True in a fast network, as long as all faults were [beside the nodes](Kind::BESIDE_THE_NODE).
+    must_keep_leases: bool,
+    /// A node that has lost a term without a reason.
+    deposed: Option<(u32, Loss)>,
 }
 
 /// Runs the schedule of a seed.
@@ -238,6 +253,8 @@ impl Run {
             sync_time: Duration::from_millis(*rng.pick(&SYNC_TIMES)),
             faults: Vec::new(),
             active: BTreeSet::new(),
+            must_keep_leases: false,
+            deposed: None,
             rng,
         }
     }
@@ -275,8 +292,12 @@ impl Run {
             .iter()
             .enumerate()
             .flat_map(|(at, it)| [(it.start, at), (it.end, at)]);
-        for (time, at) in edges.collect::<BTreeSet<_>>() {
+        let edges: BTreeSet<_> = edges.collect();
+        // In a slow network, a lease may run out before it has grown enough.
+        self.must_keep_leases = self.link.delay <= Duration::from_millis(10);
+        for (time, at) in edges {
             self.pass_until(start + time)?;
+            self.must_keep_leases &= Kind::BESIDE_THE_NODE.contains(&self.faults[at].kind);
             self.toggle(at);
         }
         self.pass_until(self.now() + CALM)?;
@@ -284,6 +305,7 @@ impl Run {
         self.until_served(&all, LEDGER)?;
         // A majority is enough for all that the programs do, even for a new replica.
         let rest = &all - &victims;
+        self.must_keep_leases = false;
         for node in victims {
             self.switch_off(node);
         }
@@ -296,7 +318,8 @@ impl Run {
 
     /// Draws the faults. Returns a minority of the nodes, which has all that lose data.
     fn draw_faults(&mut self) -> BTreeSet<u32> {
-        let (rng, all) = (&mut self.rng, Vec::from_iter(self.peers.iter().copied()));
+        let all: Vec<_> = self.peers.iter().copied().collect();
+        let rng = &mut self.rng;
         let mut kinds: Vec<Kind> = (0..rng.range(1, 4))
             .map(|_| *rng.pick(Kind::MACHINES))
             .collect();
@@ -448,6 +471,14 @@ impl Run {
         let now = self.now();
         for (id, output) in self.world.take_coordinated() {
             let host = self.hosts.get_mut(&id.0).expect("the node exists");
+            if let Output::Lost(_, why) = output {
+                let is_needless = match why {
+                    Loss::Lapsed => self.must_keep_leases,
+                    Loss::Hung => now < host.alive_at + HANG_TIMEOUT,
+                    Loss::LetGo | Loss::Taken => false,
+                };
+                self.deposed = self.deposed.or(is_needless.then_some((id.0, why)));
+            }
             let global = |local| self.world.global_time(id, local);
             host.machine.on_output(now, output, global, &mut self.judge);
         }
@@ -536,6 +567,12 @@ impl Run {
             self.take_outputs();
             if let Some((property, how)) = &self.judge.violation {
                 return Err(format!("{property:?} at {:?}: {how}", self.now()));
+            }
+            if let Some((node, why)) = self.deposed {
+                return Err(format!(
+                    "node {node} loses a term needlessly at {:?}: {why}",
+                    self.now()
+                ));
             }
             self.check_hung_leader()?;
         }

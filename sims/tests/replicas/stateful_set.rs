@@ -39,7 +39,7 @@ fn scale_up_and_down() {
         let list = lab.open(id, List::default());
         lab.until(|lab| lab.read(&list).is_ok());
         lab.on(1, async move |node| {
-            node.add_peer(id, name(id)).await.unwrap()
+            node.add_peer(id, name(id)).await.unwrap();
         });
         list
     });

@@ -189,7 +189,7 @@ impl Instance {
             }
             ReplicaInput::CompactionPostponed => self.replica.on_compacted(now, Err(())),
             ReplicaInput::Loaded | ReplicaInput::RegistryLoaded(_) => {
-                self.replica.on_loaded(now, true)
+                self.replica.on_loaded(now, true);
             }
             ReplicaInput::LoadFailed => self.replica.on_loaded(now, false),
             ReplicaInput::PartRead(part, bytes) => self.replica.on_part_read(part, bytes),

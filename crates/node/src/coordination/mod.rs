@@ -223,7 +223,7 @@ impl Coordinator {
                 }
             }
             (Some(cluster), input) if !is_registry => {
-                instance.handle_input(now, input, &cluster.fences, outbox)
+                instance.handle_input(now, input, &cluster.fences, outbox);
             }
             (_, input) => instance.handle_input(now, input, &Fences::new(), outbox),
         }
@@ -467,17 +467,17 @@ impl Coordinator {
     }
 
     /// Returns true if each replica that follows the cluster has given a node its vote, or has taken it away, or can do nothing about that.
-    pub fn have_replicas_followed(&self, node: u32, votes: bool) -> bool {
+    pub fn have_replicas_followed(&self, node: u32, should_vote: bool) -> bool {
         let mut followers = self.replicas.values().filter(|it| it.follows_cluster);
         followers.all(|instance| {
             let voters = instance.replica.committed_voters();
             let has_followed = match voters.get(node) {
-                Some(voter) => votes && voter.disk.is_some(),
-                None => !votes,
+                Some(voter) => should_vote && voter.disk.is_some(),
+                None => !should_vote,
             };
             has_followed
                 || instance.replica.history().is_none()
-                || votes && !instance.members.contains(&node)
+                || should_vote && !instance.members.contains(&node)
         })
     }
 

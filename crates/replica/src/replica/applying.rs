@@ -179,24 +179,24 @@ impl Replica {
     ///
     /// # Panics
     /// If no batch is away.
-    pub fn on_applied(&mut self, now: Duration, applied: Applied) {
+    pub fn on_applied(&mut self, now: Duration, batch: Applied) {
         let own = self.own_commands();
         let applier = &mut self.applier;
         assert!(take(&mut applier.is_applying), "no batch is away");
         if applier.sessions.is_none() {
-            let last = applied.sessions.last(own.node, own.incarnation);
-            applier.commands = applied.sessions.commands;
-            applier.sessions = Some(applied.sessions);
-            applier.applied += applied.entries;
-            applier.applied_bytes += applied.bytes;
+            let last = batch.sessions.last(own.node, own.incarnation);
+            applier.commands = batch.sessions.commands;
+            applier.sessions = Some(batch.sessions);
+            applier.applied += batch.entries;
+            applier.applied_bytes += batch.bytes;
             assert!(
                 applier.applied <= applier.until,
                 "an uncommitted entry was applied"
             );
             applier.end_stall();
-            self.answer(last, applied.answers);
-            self.on_effects(now, applied.effects, applied.digest);
-            if let Some((culprit, failure)) = applied.failure {
+            self.answer(last, batch.answers);
+            self.on_effects(now, batch.effects, batch.digest);
+            if let Some((culprit, failure)) = batch.failure {
                 self.on_failure(now, &culprit, failure);
             }
         }
@@ -251,6 +251,9 @@ impl Replica {
     }
 
     /// An [`Output::Load`] is done. If the file was damaged, the state is fetched from another member.
+    ///
+    /// # Panics
+    /// If a batch of commands is still away.
     pub fn on_loaded(&mut self, now: Duration, is_loaded: bool) {
         self.applier.is_loading = false;
         if is_loaded && self.log.base.is_some() {

@@ -3,7 +3,10 @@
 use super::{Phase, Replica};
 
 impl Replica {
-    /// Panics if an invariant doesn't hold. It takes time in proportion to the log, so it is meant for simulations.
+    /// Checks the invariants. This takes time in proportion to the log, so it is meant for simulations.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
     pub fn check(&self) {
         let (log, applier) = (&self.log, &self.applier);
         log.check();

@@ -281,7 +281,8 @@ impl Replica {
             }
             Some(Message::During(term, disk, message)) => match &mut self.phase {
                 Phase::Following(following) if following.term == term => {
-                    if following.note_disk(from, disk) {
+                    let is_known_disk = following.note_disk(from, disk);
+                    if is_known_disk {
                         self.on_term_message(now, (from, disk), message);
                     }
                 }
@@ -313,7 +314,7 @@ impl Replica {
             TermMessage::Stored(index) => self.on_stored(from, index),
             TermMessage::Reminder => self.on_reminder(now),
             TermMessage::Barrier { number, lease } => {
-                self.on_barrier(now, (from, disk), number, lease)
+                self.on_barrier(now, (from, disk), number, lease);
             }
             TermMessage::BarrierAck { node, number } if node == me => {
                 self.on_barrier_ack(now, from, number);

@@ -31,9 +31,8 @@ impl Replica {
         match (&mut self.phase, message) {
             // All members must find the term established at the same point of the order.
             (Phase::Following(it), message) if it.term == term && it.is_established() => {
-                if matches!(message, TermMessage::Stored(_) | TermMessage::Digests(_))
-                    && it.note_disk(from, disk)
-                {
+                let is_report = matches!(message, TermMessage::Stored(_) | TermMessage::Digests(_));
+                if is_report && it.note_disk(from, disk) {
                     self.on_term_message(now, (from, disk), message);
                     self.advance(now);
                 }

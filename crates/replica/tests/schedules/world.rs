@@ -296,7 +296,7 @@ impl World {
             }
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
             Output::Apply(_) | Output::Compact(_) | Output::Load { .. } | Output::Read(_) => {
-                host.work.push_back(output)
+                host.work.push_back(output);
             }
             Output::ReadPart(ref part) => {
                 let saved = host.disk.files[&part.file].clone();
@@ -305,8 +305,7 @@ impl World {
             Output::WritePart { .. } => host.jobs.push((output, None)),
             Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
             Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
-            Output::Differs { .. } => assert!(self.is_lossy, "{output:?}"),
-            Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
+            Output::Differs { .. } | Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
                 self.divergences += 1;

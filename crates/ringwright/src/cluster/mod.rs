@@ -86,7 +86,7 @@ pub(crate) fn start(
         registry,
     } = parts;
     let key = watch::Sender::new(profile.key);
-    let (publisher, published) = Publisher::new(node, key.subscribe());
+    let (senders, published) = Publisher::new(node, key.subscribe());
     let start = Start {
         replica: open,
         registry: registry.expect("the state is a registry"),
@@ -100,11 +100,7 @@ pub(crate) fn start(
         profile,
     };
     let input = Input::Start(Box::new(start));
-    node.coordinate(CoordinationRequest::Start(
-        Box::new(publisher),
-        hosted,
-        input,
-    ));
+    node.coordinate(CoordinationRequest::Start(Box::new(senders), hosted, input));
     let key_changes = directory.map(|directory| {
         let (sender, changes) = mpsc::channel(1);
         host::spawn(directory.run(node.apart(), published.view.clone(), changes, key));

@@ -87,13 +87,13 @@ impl Publisher {
             members: watch::Sender::default(),
             holdings: watch::Sender::default(),
         };
-        let published = Published {
+        let receivers = Published {
             view: publisher.view.subscribe(),
             registry: publisher.registry.subscribe(),
             members: publisher.members.subscribe(),
             holdings: publisher.holdings.subscribe(),
         };
-        (publisher, published)
+        (publisher, receivers)
     }
 
     fn holdings(&mut self) -> &mut Holdings {

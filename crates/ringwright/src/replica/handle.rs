@@ -10,20 +10,20 @@ use std::time::Duration;
 
 use ringwright_cluster::Registry;
 use ringwright_node::coordination::{Input, Open, ReplicaId, group_name};
-use ringwright_replica::{Config, Consent, Fence, Identity, Status};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use ringwright_replica::{Fence, Identity, Status};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::time::timeout;
 
 use super::callers::{Caller, Callers};
 use super::error::{ApplyError, OpenError};
 use super::hosted::{Ends, Hosted};
-use super::jobs::{Files, SnapshotThread};
+use super::jobs::Files;
 use super::message::{ForcedVoters, Mailbox, Message, Query};
 use super::open;
 use super::state::{Applier, DynMachine, RegistryState};
 use super::worker::Worker;
 use crate::error::Stopped;
-use crate::{BoxFuture, CoordinationRequest, Node, Refused, host};
+use crate::{BoxFuture, CoordinationRequest, Node, Refused};
 
 /// Backpressure: at most this many KiB of a process's commands are uncommitted at a time, and further commands wait. A command counts as
 /// at least 1 KiB.
@@ -117,16 +117,7 @@ impl Prepared {
             opened,
             claim,
         } = self;
-        let config = Config::new(node.me().0, voters, host::unique())
-            .with_version(opened.state.format())
-            .with_own_store(opened.state.has_own_store())
-            .with_volatile_log(opened.file.is_none())
-            .with_consent(if opened.lacks_backup {
-                Consent::NoBackup
-            } else {
-                Consent::Given
-            })
-            .with_commands(opened.commands);
+        let config = opened.config(node.me().0, voters);
         let (queue, callers) = (node.coordination.clone(), Callers::default());
         let (mailbox, claim, changes) = (
             Mailbox { id, queue },
@@ -147,17 +138,13 @@ impl Prepared {
         if id == ReplicaId::REGISTRY {
             registry = Some(Registry::clone(&opened.state.as_type::<RegistryState>().0));
         } else {
-            let (sender, work) = mpsc::unbounded_channel();
-            let task = Worker {
-                applier: Applier::new(opened.state, opened.stored),
-                mailbox: mailbox.clone(),
-                callers: callers.clone(),
-                progress: node.heartbeat.watch_state(),
-                thread: SnapshotThread::default(),
-                has_panicked: false,
-            };
-            host::spawn(task.run(work));
-            worker = Some(sender);
+            let applier = Applier::new(opened.state, opened.stored);
+            worker = Some(Worker::spawn(
+                node,
+                applier,
+                mailbox.clone(),
+                callers.clone(),
+            ));
         }
         let ends = Ends {
             changes,

@@ -159,7 +159,11 @@ impl Hosted {
                 self.files.backups.push((path, reply));
                 tell(ReplicaInput::Backup);
             }
-            Message::Status(reply) => drop(core.status(id).map(|status| reply.send(status))),
+            Message::Status(reply) => {
+                if let Some(status) = core.status(id) {
+                    _ = reply.send(status);
+                }
+            }
             Message::Applied(applied, failure) => {
                 self.failure = failure.unwrap_or_else(|| take(&mut self.failure));
                 tell(ReplicaInput::Applied(applied));
@@ -248,7 +252,7 @@ impl Hosted {
             }
             Output::Stop(why) => return Break(Some(why.into())),
             Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
-                self.log_trouble(&output)
+                self.log_trouble(&output);
             }
             Output::Send(_) | Output::SendDirect(_) => {
                 unreachable!("the node sends messages itself")
@@ -284,7 +288,7 @@ impl Hosted {
                 );
             }
             Output::Unrelated(node) => {
-                warn!("{name} ignores node {node}, whose log is from another installation")
+                warn!("{name} ignores node {node}, whose log is from another installation");
             }
             _ => {}
         }
@@ -298,10 +302,10 @@ impl Hosted {
         for (node, voter) in voters.iter() {
             match (self.voters.get(node).map(|it| it.disk), voter.disk) {
                 (Some(Some(old)), new) if new != Some(old) => {
-                    warn!("{name}: node {node} has a new disk, and its old disk is retired")
+                    warn!("{name}: node {node} has a new disk, and its old disk is retired");
                 }
                 (Some(None), Some(_)) => {
-                    info!("{name}: the disk of node {node} has caught up, and votes")
+                    info!("{name}: the disk of node {node} has caught up, and votes");
                 }
                 _ => {}
             }

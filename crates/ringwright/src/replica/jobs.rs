@@ -41,12 +41,20 @@ fn finish(job: FileJob) -> Option<Message> {
     }
 }
 
+/// Returns a call that finishes a job, and reports its end to a replica.
+fn reporting(mailbox: Mailbox, job: FileJob) -> Call {
+    Box::new(move || {
+        if let Some(message) = finish(job) {
+            mailbox.send(message);
+        }
+    })
+}
+
 /// Runs a job that waits for the disk, and reports its end to a replica.
 fn spawn(mailbox: &Mailbox, job: FileJob) {
     let mailbox = mailbox.clone();
     if host::simulated().is_none() {
-        let call: Call = Box::new(move || finish(job).into_iter().for_each(|it| mailbox.send(it)));
-        tokio::task::spawn_blocking(call);
+        tokio::task::spawn_blocking(reporting(mailbox, job));
         return;
     }
     host::spawn(async move {
@@ -79,11 +87,8 @@ impl SnapshotThread {
         let Some(thread) = self.sender() else {
             return spawn(mailbox, job);
         };
-        let mailbox = mailbox.clone();
         // The thread runs as long as it has a sender.
-        let _ = thread.send(Box::new(move || {
-            finish(job).into_iter().for_each(|it| mailbox.send(it))
-        }));
+        let _ = thread.send(reporting(mailbox.clone(), job));
     }
 
     /// Runs a job, and returns its result.

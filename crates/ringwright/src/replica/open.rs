@@ -1,11 +1,12 @@
 //! Opens a replica's files, and loads its state from them.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use ringwright_replica::{Log, Trust};
+use ringwright_replica::{Config, Consent, Log, Trust};
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
@@ -167,7 +168,7 @@ pub(super) async fn open(
         }
         // A replica that has a log was created long ago, from this backup or otherwise.
         let backup = backup.filter(|_| opened.log.is_empty());
-        opened.load(backup).map(|()| opened)
+        opened.load(backup.as_deref()).map(|()| opened)
     });
     Ok((opened.await.map_err(OpenError::State)??, claim))
 }
@@ -215,18 +216,30 @@ impl Opened {
         Ok(())
     }
 
-    fn load(&mut self, backup: Option<PathBuf>) -> Result<(), OpenError> {
+    /// Returns the settings of the replica's sans-IO part, which depend on the state and on what the disk holds.
+    pub(super) fn config(&self, node: u32, voters: BTreeSet<u32>) -> Config {
+        let consent = if self.lacks_backup {
+            Consent::NoBackup
+        } else {
+            Consent::Given
+        };
+        Config::new(node, voters, host::unique())
+            .with_version(self.state.format())
+            .with_own_store(self.state.has_own_store())
+            .with_volatile_log(self.file.is_none())
+            .with_consent(consent)
+            .with_commands(self.commands)
+    }
+
+    fn load(&mut self, backup: Option<&Path>) -> Result<(), OpenError> {
         let state = &mut *self.state;
         // Without an entry, the next term begins with a first state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
-        let restored = backup
-            .as_deref()
-            .map(|path| restore(path, state))
-            .transpose()?;
+        let restored = backup.map(|path| restore(path, state)).transpose()?;
         self.lacks_backup = matches!(restored, Some(None));
         match (restored.flatten(), snapshot) {
             (Some(content), _) => {
-                (self.commands, self.restored_token) = (content.commands, content.token)
+                (self.commands, self.restored_token) = (content.commands, content.token);
             }
             (None, Some((Some(id), commands))) => {
                 let slot = self.snapshots.get(id).expect("it was found");

@@ -11,6 +11,7 @@ use super::jobs::{Load, Snapshot, SnapshotThread};
 use super::message::{Done, Mailbox, Message, Query};
 use super::state::Applier;
 use crate::error::Stopped;
+use crate::{Node, host};
 
 /// Work for the state, which it does in order. The node sends one batch, snapshot and load at a time, and each query has a caller.
 pub(super) enum Work {
@@ -57,17 +58,17 @@ impl State for Counted<'_> {
 
 pub(super) struct Worker {
     /// The program's state.
-    pub(super) applier: Applier,
+    applier: Applier,
     /// Leads to the replica on the node's thread.
-    pub(super) mailbox: Mailbox,
+    mailbox: Mailbox,
     /// The callers of this process's commands.
-    pub(super) callers: Callers,
+    callers: Callers,
     /// Shows the node's heartbeat whether a call into the state hangs.
-    pub(super) progress: Arc<Progress>,
+    progress: Arc<Progress>,
     /// Makes and loads snapshots.
-    pub(super) thread: SnapshotThread,
+    thread: SnapshotThread,
     /// True from a command's panic, which may have left the state half changed, until a snapshot has replaced the state.
-    pub(super) has_panicked: bool,
+    has_panicked: bool,
 }
 
 /// The replica can't go on without its state.
@@ -80,8 +81,28 @@ impl Drop for Worker {
 }
 
 impl Worker {
+    /// Starts the task on the caller's runtime. Returns the queue of its work.
+    pub(super) fn spawn(
+        node: &Node,
+        applier: Applier,
+        mailbox: Mailbox,
+        callers: Callers,
+    ) -> mpsc::UnboundedSender<Work> {
+        let (sender, work) = mpsc::unbounded_channel();
+        let worker = Self {
+            applier,
+            mailbox,
+            callers,
+            progress: node.heartbeat.watch_state(),
+            thread: SnapshotThread::default(),
+            has_panicked: false,
+        };
+        host::spawn(worker.run(work));
+        sender
+    }
+
     /// Runs until the replica has ended.
-    pub(super) async fn run(mut self, mut queue: mpsc::UnboundedReceiver<Work>) {
+    async fn run(mut self, mut queue: mpsc::UnboundedReceiver<Work>) {
         while let Some(work) = queue.recv().await {
             match work {
                 Work::Apply(batch) => self.apply(*batch),

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use ringwright::journal::{JOURNAL_SIZE_MIN, Journal, parts};
 use ringwright::{Driver, Ended, MemoryStore, NoExecutor, Node};
-use ringwright_node::Node as Core;
+use ringwright_node::coordination::{self, replica};
+use ringwright_node::{Node as Core, Output};
 use ringwright_trace::journal::{Outcome, ReplayEvent, replay};
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -96,6 +97,71 @@ async fn a_replay_reaches_the_recorded_state() {
         );
         let mode = fs::metadata(&path).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600);
+    })
+    .await
+    .unwrap();
+}
+
+/// The bytes that all commands have had together.
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+struct Total(usize);
+
+impl ringwright::State for Total {
+    type Command = String;
+    type Reply = usize;
+
+    fn apply(&mut self, text: String) -> usize {
+        self.0 += text.len();
+        self.0
+    }
+}
+
+#[tokio::test]
+async fn a_leader_and_its_replica_are_replayed_from_each_part() {
+    timeout(TIME_LIMIT, async {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, test) = (directory.path().join("j"), 9);
+        let journal = Journal::create(&path, JOURNAL_SIZE_MIN).unwrap();
+        let nodes = [
+            start(test, 1, Some(journal)),
+            start(test, 2, None),
+            start(test, 3, None),
+        ];
+        let mut replicas = Vec::new();
+        for node in &nodes {
+            node.watch_members().await.unwrap();
+            replicas.push(
+                node.replica("total", Total::default())
+                    .in_memory()
+                    .await
+                    .unwrap(),
+            );
+        }
+        let leadership = nodes[0].lead("adder").await.unwrap();
+        let mut total = 0;
+        while total < 2_000_000 {
+            // A busy machine may lose a lease, or be late.
+            let term = leadership.won().await.unwrap();
+            total = replicas[0]
+                .apply_as(&term, "x".repeat(20_000))
+                .await
+                .unwrap_or(total);
+        }
+        nodes[0].leave().await;
+
+        let (files, mut applies) = (parts(&path).unwrap(), 0);
+        let outcome = replay(&files, |step| {
+            if let ReplayEvent::Output(Output::Coordination(output)) = step.event {
+                applies += usize::from(matches!(
+                    output,
+                    coordination::Output::Replica(_, replica::Output::Apply(_))
+                ));
+            }
+        });
+        assert!(outcome.is_exact(), "{outcome:?}");
+        assert!(files.len() > 1 && applies > 0, "{files:?}, {applies}");
+        let last = play(files.last().unwrap());
+        assert!(last.is_exact(), "{last:?}");
     })
     .await
     .unwrap();
