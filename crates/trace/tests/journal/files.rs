@@ -153,7 +153,7 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
         let outcome = replay(&files, |step| {
             if let ReplayEvent::Output(Output::Coordination(output)) = step.event {
                 applies += usize::from(matches!(
-                    output,
+                    **output,
                     coordination::Output::Replica(_, replica::Output::Apply(_))
                 ));
             }
