@@ -180,7 +180,7 @@ pub enum Event {
         /// The disk.
         disk: u64,
     },
-    /// A node of the cluster says that this node's disk is retired.
+    /// A disk that this node knows as a voter says that this node's disk is retired.
     Retired,
     /// Datagrams were dropped. Each reason is reported at once, then at most once a minute.
     Dropped {
@@ -232,11 +232,13 @@ pub enum DropReason {
     OtherCluster,
     /// Its sender's disk is retired.
     Retired,
+    /// It says that this node's disk is retired, but this node doesn't know its sender's disk as a voter.
+    UnknownVoter,
 }
 
 impl DropReason {
     /// Number of reasons.
-    pub const KINDS: usize = 10;
+    pub const KINDS: usize = 11;
 
     pub(crate) const fn index(self) -> usize {
         match self {
@@ -250,6 +252,7 @@ impl DropReason {
             Self::Early => 7,
             Self::OtherCluster => 8,
             Self::Retired => 9,
+            Self::UnknownVoter => 10,
         }
     }
 }

@@ -192,7 +192,12 @@ impl Coordination {
         };
         self.inputs.push_back(Input::Close(id));
         if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
-            self.is_retired |= id == ReplicaId::REGISTRY && why == Stopped::Retired;
+            if id == ReplicaId::REGISTRY && why == Stopped::Retired {
+                self.is_retired = true;
+                for other in self.replicas.values() {
+                    other.announce_retirement();
+                }
+            }
             hosted.announce_end(&why);
             self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
             self.stopping.retain(|task| !task.is_finished());

@@ -21,7 +21,7 @@ use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_node::{Config, NodeId};
 use ringwright_replica::Identity;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::JoinSet;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
@@ -160,6 +160,8 @@ pub(crate) struct Directory {
     path: Option<PathBuf>,
     /// What the file has.
     stored: String,
+    /// The last task that writes the file.
+    writer: Option<JoinHandle<()>>,
     /// The transport and its address, once it is bound.
     bound: Option<(Knet, SocketAddr)>,
     callers: mpsc::Sender<Call>,
@@ -190,6 +192,7 @@ impl Directory {
             timing,
             path,
             stored: String::new(),
+            writer: None,
             bound: None,
             callers,
             calls,
@@ -384,16 +387,21 @@ impl Directory {
         }
     }
 
-    fn store(&self, text: String) {
+    fn store(&mut self, text: String) {
         if let Some(directory) = self.path.clone() {
             let write = move || {
                 files::replace(&directory, &directory.join(FILE), text.as_bytes()).map(drop)
             };
-            host::spawn(async {
+            let earlier = self.writer.take();
+            self.writer = Some(host::spawn(async {
+                // Two writers would share a temporary file, and the older text could end up in place.
+                if let Some(earlier) = earlier {
+                    let _ = earlier.await;
+                }
                 if let Err(error) = host::on_disk(write).await.flatten() {
                     warn!("the peers' addresses can't be stored: {error}");
                 }
-            });
+            }));
         }
     }
 

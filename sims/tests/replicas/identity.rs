@@ -63,6 +63,59 @@ fn a_replaced_machine_that_returns_is_told_so_and_stays_out() {
 }
 
 #[test]
+fn the_replicas_of_a_retired_node_give_the_reason() {
+    let successor = builder(3, 3).peers([(1, "n1"), (2, "n2"), (3, "n4")]);
+    let mut lab = Lab::with([builder(1, 3), builder(2, 3), builder(3, 3), successor], 1);
+    lab.sim.crash("n4");
+    let lists = lab.lists::<3>();
+    lab.add(&lists[2], "a").unwrap();
+    lab.set_cut(3, &[1, 2, 4], true);
+    lab.reboot(4);
+    let new = lab.open(4, List::default());
+    lab.until_quorate(4, 3);
+    assert_eq!(lab.add(&new, "b"), Ok(2));
+    lab.pass(SECOND);
+
+    lab.set_cut(3, &[1, 2, 4], false);
+    assert!(matches!(
+        lab.on(3, async |node| node.ended().await),
+        Ended::Retired
+    ));
+    assert_eq!(
+        lab.add(&lists[2], "c"),
+        Err(ApplyError::Ended(Stopped::Retired))
+    );
+}
+
+/// The disks of all three hosts are cloned, and the clones serve. Then host 3 of the original boots with its clone's disk.
+#[test]
+fn a_disk_from_a_clone_of_the_cluster_disables_no_healthy_node() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[0], "a").unwrap();
+    lab.pass(SECOND);
+
+    let mut clone = Lab::new(3, 2);
+    for id in 1..=3 {
+        clone.sim.crash(name(id));
+        let files = lab.hosts.disk(&name(id)).backup();
+        clone.hosts.disk(&name(id)).restore(files);
+        clone.reboot(id);
+    }
+    let copies = clone.lists::<3>();
+    assert_eq!(clone.add(&copies[2], "clone"), Ok(2));
+    clone.pass(SECOND);
+
+    lab.sim.crash("n3");
+    let files = clone.hosts.disk("n3").backup();
+    lab.hosts.disk("n3").restore(files);
+    lab.reboot(3);
+    lab.pass(SECOND * 20);
+    assert_eq!(lab.add(&lists[0], "b"), Ok(2));
+    assert_eq!(lab.read(&lists[1]).unwrap(), ["a", "b"]);
+}
+
+#[test]
 fn a_wiped_founder_founds_nothing_and_rejoins_its_pair() {
     let mut lab = Lab::with([builder(1, 1), builder(2, 2)], 1);
     let lists = lab.lists::<2>();

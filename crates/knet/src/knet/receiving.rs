@@ -90,6 +90,11 @@ impl Knet {
             return Err(DropReason::Misdirected);
         }
         if badge.retired == Some(identity.disk) {
+            // Copies of all disks retire the originals among themselves. So a disk that this node has never known as a voter may be
+            // from a clone of the cluster, and must not disable a healthy node. A disk that is really retired has no majority anyway.
+            if identity.voters.get(&node).and_then(|(disk, _)| *disk) != Some(badge.disk) {
+                return Err(DropReason::UnknownVoter);
+            }
             self.outbox.event(Event::Retired);
         }
         Ok(())

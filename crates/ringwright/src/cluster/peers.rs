@@ -106,14 +106,16 @@ impl Node {
     /// and replicas alike.
     ///
     /// Start the new node, before or after this, with all peers in its list. It votes once it runs and has caught up, so a mistake here
-    /// costs no majority. If it already runs, this call waits for that.
+    /// costs no majority. If it is among [`Members::present`] already, this call waits for that. Otherwise the call returns at once, and
+    /// [`Members::voters`] shows when the node votes. Until then, don't rely on its disk.
     ///
     /// If the future is dropped, the peer is added completely or not at all. The call may be repeated.
     ///
     /// # Errors
     /// [`Refusal::InvalidPeer`] if the address is wrong or of the other version of IP; [`Refusal::AddressTaken`];
     /// [`Refusal::NotInNodelist`]; [`Refusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
-    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if it takes more than a minute.
+    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the change within 5 s, or if
+    /// the replicas haven't followed it after a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
         let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
         let (mut address, cluster) = (place.to_string(), self.cluster().await?);

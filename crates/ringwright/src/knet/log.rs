@@ -59,7 +59,7 @@ fn reason_text(reason: DropReason) -> String {
         }
         DropReason::Malformed => "malformed".into(),
         DropReason::Node => "its node is not in the nodelist".into(),
-        DropReason::Address => "the nodelist has another address for its node".into(),
+        DropReason::Address => "the nodelist has another address for its node, or two processes have that node's id".into(),
         DropReason::Replayed => {
             "replayed, or from a new process that has not answered a ping yet".into()
         }
@@ -72,6 +72,10 @@ fn reason_text(reason: DropReason) -> String {
             "its node has this cluster's key, but belongs to another cluster, and is ignored".into()
         }
         DropReason::Retired => "its node's disk is retired, as another disk has replaced it".into(),
+        DropReason::UnknownVoter => {
+            "its node says that this node's disk is retired, but is no voter that this node knows, and is ignored. If all machines were \
+             replaced, leave this machine off. If that node runs on a copy of this cluster's disks, give the copy another key".into()
+        }
         DropReason::Early => "the link has not answered this node's pings yet".into(),
         _ => format!("{reason:?}"),
     }

@@ -428,6 +428,11 @@ impl Hosted {
         self.ends.end.get_or_init(|| why.clone());
     }
 
+    /// Tells the replica's callers that its node is about to leave, because the node's disk is retired.
+    pub(crate) fn announce_retirement(&self) {
+        self.ends.end.get_or_init(|| Stopped::Retired);
+    }
+
     /// Ends the replica. If that is for good, a file first says so, which keeps the log from being opened again.
     pub(crate) async fn record_end(self: Box<Self>, why: Stopped) {
         if let Some(path) = self.path.clone() {
