@@ -365,7 +365,9 @@ impl Node {
                     resources.take_outputs(&mut self.outputs);
                 }
             }
-            let mut has_fed_ring = self.coordinator.is_some() && self.drain_coordinator(now);
+            // Nothing follows `Output::Left`: a caller stops there, so its journal would lack the later outputs that a replay finds.
+            let coordinates = self.coordinator.is_some() && !self.engine.has_left();
+            let mut has_fed_ring = coordinates && self.drain_coordinator(now);
             if let Some(resources) = &mut self.resources {
                 resources.take_outputs(&mut self.outputs);
                 has_fed_ring |= resources.feed_ring(now, &mut self.engine);
