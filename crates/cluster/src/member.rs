@@ -374,7 +374,8 @@ impl Member {
         for (group, key, owner) in new {
             assert!(now < self.lease.end(), "an item is issued without a lease");
             self.issued = owner.token;
-            // The registry is about to replace a token that is no higher than those of a restored backup.
+            // A token that doesn't exceed the highest token of a restored backup is kept from the program. `Command::RaiseTokens` is
+            // about to recall the item, and the item's next owner gets a higher token.
             if !owner.is_recalled && self.wish(group).is_some() && owner.token > self.restored_token
             {
                 self.held.insert(
@@ -442,7 +443,8 @@ impl Member {
         };
         let above = self.restored_token;
         if registry.last_token() <= above {
-            // Whole jumps from the time of day, so that a later restore of the same backup gets higher tokens than this one.
+            // The new floor is the time of day plus a multiple of `TOKEN_JUMP`, and so rises with the clock. If the same backup is
+            // restored again later, the later cluster's tokens are therefore higher than the present cluster's tokens.
             let jumps = above.checked_sub(floor).map_or(0, |it| it / TOKEN_JUMP + 2);
             let floor = floor.saturating_add(jumps.saturating_mul(TOKEN_JUMP));
             commands.push(Command::RaiseTokens { above, floor });

@@ -193,8 +193,8 @@ impl Config {
         self
     }
 
-    /// Gives this node an identity. It then only has links to nodes with an identity, and neither to those of another cluster nor to
-    /// retired disks. Default: none, as corosync has none.
+    /// Gives this node an identity. The node then refuses links to nodes without an identity, to nodes of another cluster, and to nodes
+    /// whose disks are retired. Default: no identity, as corosync has none.
     #[must_use]
     pub fn with_identity(mut self, identity: Identity) -> Self {
         self.identity = Some(identity);

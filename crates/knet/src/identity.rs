@@ -1,4 +1,4 @@
-//! Tells the nodes of one cluster from those of another, and a node's disk from the disk that it has replaced.
+//! Checks that a packet's sender belongs to this node's cluster, and doesn't run on a disk that a newer disk has replaced.
 //!
 //! Two installations may share a key, and a retired machine still has its node's id. So nodes that have an [`Identity`] append it to their
 //! pings and pongs, and no link comes up unless the two identities fit. Only ringwright's embedded nodes do this.
@@ -30,13 +30,13 @@ const ADOPTION_TIME: Duration = Duration::from_secs(10);
 /// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::Config::with_identity).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The random number of its cluster; `None` until the node has joined or founded one.
+    /// The random number that identifies the node's cluster; `None` until the node has joined or founded one.
     pub cluster: Option<u64>,
-    /// The random number of its disk.
+    /// The random number that identifies the node's disk.
     pub disk: u64,
-    /// When that disk got its vote, as a number that rises with each change of the voters; `None` if it has never had a vote.
+    /// When the node's disk got its vote, as a number that rises with each change of the voters; `None` if the disk has never had a vote.
     pub generation: Option<u128>,
-    /// For each voter, the disk that has its vote, if any, and the generation of the last change to that. An earlier disk is retired.
+    /// For each voter, the disk that has its vote, if any, and the generation at which that vote last changed. An earlier disk is retired.
     pub voters: VecMap<NodeId, (Option<u64>, u128)>,
 }
 

@@ -15,7 +15,8 @@ use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report,
 use super::wire::{self, Reassembly, Topic};
 use crate::GroupName;
 
-/// Until all hellos have arrived, there always seems to be an obstacle. So only one that lasts this long counts.
+/// How long a replica must be unable to begin a term before the reason, an [`Obstacle`], is reported. After each change of the members, a
+/// majority seems to be missing until the members' hello messages have arrived.
 const OBSTACLE_TIME: Duration = Duration::from_secs(1);
 
 /// The fences of the items that this process has, by token.
@@ -45,7 +46,7 @@ pub(super) struct Instance {
     pub(super) group: GroupName,
     /// The protocol.
     pub(super) replica: Replica,
-    /// True if its voters are those of the cluster.
+    /// True if the replica takes over each change of the cluster's voters; false if the program manages this replica's voters.
     pub(super) follows_cluster: bool,
     /// The nodes in the group.
     pub(super) members: BTreeSet<u32>,

@@ -63,7 +63,7 @@ pub struct Open {
 pub struct Start {
     /// The registry's replica.
     pub replica: Open,
-    /// The registry as it is in the snapshot of that replica's log, or the initial one.
+    /// The registry as loaded from the snapshot of the log in `replica`. If that log has no snapshot, a new registry with the first voters.
     pub registry: Registry,
     /// What this process tells the others. The coordinator fills in the disk.
     pub profile: Profile,
