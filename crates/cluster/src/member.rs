@@ -156,6 +156,11 @@ impl Member {
         self.lose(Loss::Hung, |_, _| is_hung);
     }
 
+    /// Returns the last value of [`Member::set_hung`].
+    pub fn is_hung(&self) -> bool {
+        self.is_hung
+    }
+
     /// The program has restored a backup from a cluster whose tokens had reached this number. All further tokens are to be higher.
     pub fn on_restore(&mut self, token: u64) {
         self.restored_token = self.restored_token.max(token);

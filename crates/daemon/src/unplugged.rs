@@ -126,6 +126,10 @@ mod tests {
         }
 
         fn reconfigure(&mut self, _: &Config, _: Option<&mut Self>) {}
+
+        fn needs_callers_runtime(&self) -> bool {
+            true
+        }
     }
 
     impl Socket for Nowhere {

@@ -28,8 +28,8 @@ pub(crate) enum Message {
     Retired(DiskId),
     /// The sender wants the members of its history, if it has one, to begin again with hellos.
     Restart(Option<u64>, Reason),
-    /// Commands for the history with this id.
-    Commands(u64, Batch),
+    /// Commands for this history. A clone's history has the same id, but another forced term.
+    Commands(History, Batch),
     /// From the member with this disk, for the members that follow this term.
     During(Term, DiskId, TermMessage),
     /// A part of a snapshot for a member that has asked for it. The first one says what the snapshot is.

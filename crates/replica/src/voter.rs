@@ -59,6 +59,12 @@ impl Voters {
         self.get(node).is_some_and(|it| it.disk == Some(disk))
     }
 
+    /// Returns true if a requested change is complete: with `votes`, a disk has this node's vote; without, the node is no voter.
+    pub fn has_change(&self, node: u32, votes: bool) -> bool {
+        self.get(node)
+            .map_or(!votes, |it| votes && it.disk.is_some())
+    }
+
     /// Returns true if a disk has lost a node's vote. `generation` says when the disk got the vote; `None` if it has never had one.
     pub fn has_retired(&self, node: u32, disk: DiskId, generation: Option<Generation>) -> bool {
         let voter = self.get(node).filter(|it| it.disk != Some(disk));

@@ -12,19 +12,19 @@ use ringwright_map::VecMap;
 use ringwright_node::NodeId;
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::timing::{Timing, TimingError, TimingKeys};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use tracing::subscriber::NoSubscriber;
-use tracing::{Dispatch, Instrument, dispatcher, info_span};
+use tracing::{Instrument, info_span};
 
 use crate::address::{Address, Place};
 use crate::cluster::{self, DATA_MAX};
 use crate::directory::{Directory, Keys};
 use crate::error::Stopped;
-use crate::heartbeat::HANG_TIMEOUT;
+use crate::heartbeat::{HANG_TIMEOUT, HangTimeout};
 use crate::knet::Bound;
 use crate::replica::OpenError;
 use crate::secret::Secret;
+use crate::thread::NodeThread;
 use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
 /// A node whose own name takes longer than this to resolve listens on all addresses.
@@ -34,9 +34,6 @@ const OWN_NAME: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 /// A process that was just told to end may still have the port, so it is tried this often, with this pause.
 const BIND_ATTEMPTS: u32 = 20;
 const BIND_PAUSE: Duration = Duration::from_millis(25);
-
-/// A shorter hang timeout would be less than a busy runtime may take to get round to a task.
-const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 
 /// Settings for starting a node; see [`Node::builder`].
 #[derive(Clone, Debug)]
@@ -77,8 +74,6 @@ pub enum BuildError {
     /// The disk with this directory has lost its vote for good, in an earlier run: it is [retired](Stopped::Retired) or
     /// [shut out](Stopped::ShutOut).
     Stopped(PathBuf, Stopped),
-    /// The node's thread can't be started.
-    Thread(io::Error),
     /// The node can't start.
     Start(StartError),
 }
@@ -106,7 +101,6 @@ impl fmt::Display for BuildError {
             Self::Stopped(directory, why) => {
                 write!(f, "the node in {} can't start: {why}", directory.display())
             }
-            Self::Thread(error) => write!(f, "the node's thread can't be started: {error}"),
             Self::Start(error) => error.fmt(f),
         }
     }
@@ -242,57 +236,26 @@ impl Builder {
     fn launch_boxed(self) -> BoxFuture<'static, Result<Node, BuildError>> {
         let span = info_span!("node", id = self.me);
         let start = async move {
-            let hang_timeout = self.hang_timeout;
+            let thread = NodeThread::start(self.me).map_err(StartError::Thread);
+            let thread = thread.map_err(BuildError::Start)?;
+            let (runtime, launch) = (thread.runtime(), self.launch(thread));
             let node = if host::simulated().is_some() {
-                self.launch().await?
+                launch.await?
             } else {
-                self.launch_on_thread().await?
+                // If the caller is gone when the task ends, tokio drops the node, which then leaves.
+                let task = runtime.spawn(launch.in_current_span());
+                task.await.expect("the node's thread has panicked")?
             };
-            node.heartbeat
-                .start(node.coordination.clone(), hang_timeout);
+            node.heartbeat.start(node.coordination.clone());
             Ok(node)
         };
         Box::pin(start.instrument(span))
     }
 
-    /// Runs the node on a new thread, with a runtime that ends when the node does.
-    async fn launch_on_thread(self) -> Result<Node, BuildError> {
-        let (started, result) = oneshot::channel();
-        let (span, logger) = (
-            tracing::Span::current(),
-            dispatcher::get_default(Dispatch::clone),
-        );
-        let thread = std::thread::Builder::new().name(format!("ringwright-{}", self.me));
-        let run = move || {
-            // The caller may have a subscriber for its own thread only. Without any, a global one may still come later.
-            let _logger = (!logger.is::<NoSubscriber>()).then(|| dispatcher::set_default(&logger));
-            let runtime = match tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-            {
-                Ok(runtime) => runtime,
-                Err(error) => return drop(started.send(Err(BuildError::Thread(error)))),
-            };
-            let node = runtime.block_on(self.launch().instrument(span));
-            let ended = node.as_ref().map(|node| node.ended.clone()).ok();
-            // If the caller is gone, this drops the node, which then leaves.
-            drop(started.send(node));
-            if let Some(mut ended) = ended {
-                drop(runtime.block_on(ended.wait_for(Option::is_some)));
-            }
-        };
-        thread.spawn(run).map_err(BuildError::Thread)?;
-        result.await.expect("the node's thread has panicked")
-    }
-
-    async fn launch(self) -> Result<Node, BuildError> {
-        if self.hang_timeout < HANG_TIMEOUT_MIN {
-            let why = format!(
-                "the hang timeout is {:?}, and must be at least {HANG_TIMEOUT_MIN:?}",
-                self.hang_timeout
-            );
-            return Err(BuildError::Invalid(why));
-        }
+    /// Starts the node. This runs on `thread`, so that the sockets and the directory's task belong to it.
+    async fn launch(self, thread: NodeThread) -> Result<Node, BuildError> {
+        let hang_timeout = HangTimeout::new(self.hang_timeout);
+        let hang_timeout = hang_timeout.map_err(|why| BuildError::Invalid(why.to_string()))?;
         let (keys, places) = (self.keys()?, self.places().map_err(BuildError::Invalid)?);
         Timing::resolve(&self.timing, places.len()).map_err(BuildError::Timing)?;
         let listens = self.listens(&places[&self.me]).await?;
@@ -325,18 +288,26 @@ impl Builder {
         // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
         let address = watch::channel(true).1;
         let node = match self.directory.clone() {
-            None => Driver::start(config, seed, transport, MemoryStore::default(), address),
+            None => Driver::start_on(
+                thread,
+                config,
+                seed,
+                transport,
+                MemoryStore::default(),
+                address,
+            ),
             Some(path) => {
                 let (me, opened) = (NodeId(self.me), path.clone());
                 let store = host::on_disk(move || FileStore::open(opened, me))
                     .await
                     .flatten();
                 let store = store.map_err(|error| BuildError::Store(path, error))?;
-                Driver::start(config, seed, transport, store, address)
+                Driver::start_on(thread, config, seed, transport, store, address)
             }
         };
         let node = node.map_err(BuildError::Start)?;
-        let cluster = cluster::start(&node, prepared, profile, self.hang_timeout, Some(directory));
+        node.heartbeat.set_timeout(hang_timeout);
+        let cluster = cluster::start(&node, prepared, profile, Some(directory));
         // Nobody else has the node yet.
         let _ = node.cluster.set(cluster);
         Ok(node)

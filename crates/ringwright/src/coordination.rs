@@ -10,6 +10,7 @@ use ringwright_node::coordination::{
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
+use tracing::warn;
 
 use crate::cluster::Publisher;
 use crate::error::Stopped;
@@ -226,6 +227,9 @@ impl Coordination {
                     hosted.save_registry(registry);
                 }
             }
+            Output::Undecodable(count) => warn!(
+                "{count} datagram(s) about leases or replicas couldn't be decoded so far: does a node run another version?"
+            ),
             output => {
                 if let Some(publisher) = &mut self.publisher {
                     publisher.on_output(output);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::io;
+use std::time::Duration;
 
 use ringwright_replica::{Culprit, Obstacle, Status, Stop};
 
@@ -68,7 +69,9 @@ pub enum Refusal {
     )]
     AlreadyFounded,
     /// The node has its voters already.
-    #[error("`vote_among` must come before the node's first call about leaders, shards or members")]
+    #[error(
+        "`vote_among` must come before the node's first call about leaders, shards, replicas or members"
+    )]
     HasVoters,
     /// There would be no voter.
     #[error("at least one voter is needed")]
@@ -84,6 +87,9 @@ pub enum Refusal {
     /// These nodes would be forced to be voters, but don't run the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
     Absent(BTreeSet<u32>),
+    /// This hang timeout is less than 100 ms.
+    #[error("the hang timeout is {0:?}, and must be at least 100ms")]
+    HangTimeoutTooShort(Duration),
     /// The key has only this many bytes.
     #[error("the key has {0} bytes, and needs at least 16")]
     KeyTooShort(usize),
@@ -105,7 +111,7 @@ pub enum Stopped {
         Stop::Retired
     )]
     Retired,
-    /// The other nodes went on without this disk, after `force`, or after all of them were moved to other disks.
+    /// The other nodes went on without this disk, after `force`.
     #[error(
         "{}. To join them, move its files away, but keep them: they may have commands that the others lack",
         Stop::ShutOut
@@ -140,11 +146,14 @@ pub struct Waiting {
     pub obstacle: Option<Obstacle>,
     /// Why this node can't write the replica's log, if it can't.
     pub disk_error: Option<io::ErrorKind>,
+    /// True if the voters have stored all that the ring has delivered, so that the call has waited for the ring.
+    pub is_ring_slow: bool,
 }
 
 impl From<Status> for Waiting {
     fn from(status: Status) -> Self {
         Self {
+            is_ring_slow: status.serves && status.awaited.is_empty(),
             reachable: &status.awaited & &status.members,
             nodes: status.awaited,
             obstacle: status.obstacle,
@@ -168,6 +177,9 @@ impl fmt::Display for Waiting {
         }
         if let Some(error) = self.disk_error {
             write!(f, "; this node can't write its log: {error}")?;
+        }
+        if self.is_ring_slow && self.nodes.is_empty() {
+            f.write_str("; waiting for the ring: a member may be paused or overloaded")?;
         }
         let absent = &self.nodes - &self.reachable;
         match (self.reachable.is_empty(), self.obstacle) {

@@ -7,25 +7,52 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS};
-use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::sync::{mpsc, watch};
+use tokio::time::timeout;
 
-use crate::{CoordinationRequest, StateProgress, host};
+use crate::{CoordinationRequest, Node, Refusal, StateProgress, host};
 
 /// The default of [`Builder::hang_timeout`](crate::Builder::hang_timeout).
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A shorter hang timeout would be less than a busy runtime may take to get round to a task.
+const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
+
+/// A hang timeout that is long enough.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct HangTimeout(Duration);
+
+impl HangTimeout {
+    pub(crate) fn new(timeout: Duration) -> Result<Self, Refusal> {
+        if timeout < HANG_TIMEOUT_MIN {
+            return Err(Refusal::HangTimeoutTooShort(timeout));
+        }
+        Ok(Self(timeout))
+    }
+}
+
+impl Default for HangTimeout {
+    fn default() -> Self {
+        Self(HANG_TIMEOUT)
+    }
+}
 
 /// The progress of a replica's state, and the call into that state that was under way at the last heartbeat.
 type Watched = (Weak<StateProgress>, Option<u64>);
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Heartbeat(Arc<Mutex<Vec<Watched>>>);
+pub(crate) struct Heartbeat {
+    /// The states of the program's replicas.
+    states: Arc<Mutex<Vec<Watched>>>,
+    /// The time after which the program is taken to hang.
+    timeout: watch::Sender<HangTimeout>,
+}
 
 impl Heartbeat {
     /// Returns the counter in which a replica's state shows its progress.
     pub(crate) fn watch_state(&self) -> Arc<StateProgress> {
         let progress = Arc::default();
-        let mut states = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.retain(|(state, _)| state.strong_count() > 0);
         states.push((Arc::downgrade(&progress), None));
         progress
@@ -33,7 +60,7 @@ impl Heartbeat {
 
     /// Returns true if a call into a state has lasted since the last time that this was asked.
     fn is_stuck(&self) -> bool {
-        let mut states = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.iter_mut().fold(false, |is_stuck, (state, last)| {
             let call = state.upgrade().and_then(|it| it.call());
             let is_same = std::mem::replace(last, call) == call && call.is_some();
@@ -41,21 +68,41 @@ impl Heartbeat {
         })
     }
 
+    pub(crate) fn timeout(&self) -> Duration {
+        self.timeout.borrow().0
+    }
+
+    pub(crate) fn set_timeout(&self, timeout: HangTimeout) {
+        self.timeout.send_replace(timeout);
+    }
+
     /// Sends heartbeats from the current runtime, until the node has ended.
-    pub(crate) fn start(
-        &self,
-        node: mpsc::UnboundedSender<CoordinationRequest>,
-        timeout: Duration,
-    ) {
-        let this = self.clone();
+    pub(crate) fn start(&self, node: mpsc::UnboundedSender<CoordinationRequest>) {
+        let (this, mut changes) = (self.clone(), self.timeout.subscribe());
         host::spawn(async move {
             while !node.is_closed() {
+                let hang_timeout = changes.borrow_and_update().0;
                 if !this.is_stuck() {
-                    let _ = node.send(ClusterInput::Alive.into());
+                    let _ = node.send(ClusterInput::Alive(hang_timeout).into());
                 }
                 // The task has to end with the node, however long the timeout is.
-                sleep((timeout / HEARTBEATS).min(HANG_TIMEOUT)).await;
+                let period = (hang_timeout / HEARTBEATS).min(HANG_TIMEOUT);
+                // A new timeout is passed on at once.
+                let _ = timeout(period, changes.changed()).await;
             }
         });
+    }
+}
+
+impl Node {
+    /// Sets how long the program may hang before this node gives up its leaderships and shards; see
+    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). This also works on a node from a corosync.conf, where the runtime that
+    /// counts is the one that made the first call about leaders, shards or replicas. Default: 10 s.
+    ///
+    /// # Errors
+    /// [`Refusal::HangTimeoutTooShort`] for less than 100 ms.
+    pub fn set_hang_timeout(&self, timeout: Duration) -> Result<(), Refusal> {
+        self.heartbeat.set_timeout(HangTimeout::new(timeout)?);
+        Ok(())
     }
 }

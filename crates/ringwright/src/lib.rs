@@ -54,8 +54,8 @@
 //! # Testing
 //! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. Start its tasks with [`spawn`].
 //!
-//! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock; a transport for a real network may provide
-//! a better timer.
+//! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
+//! [keeps it on the caller's runtime](Transport::needs_callers_runtime). A transport for a real network may provide a better timer.
 #![cfg_attr(
     not(feature = "resources"),
     allow(
@@ -102,6 +102,7 @@ mod sessions;
 mod socket;
 mod statistics;
 mod store;
+mod thread;
 mod udp;
 
 pub use address::Address;

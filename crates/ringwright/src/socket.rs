@@ -43,6 +43,12 @@ pub trait Transport: Send + 'static {
         None
     }
 
+    /// Returns true if the node must run on the runtime that starts it, and not on a thread of its own. That is for a test's transport,
+    /// which lives in that runtime or follows its paused clock. Whatever blocks the runtime then stalls the ring. Default: false.
+    fn needs_callers_runtime(&self) -> bool {
+        false
+    }
+
     /// Returns the timer that wakes the loop at its node's deadlines; called once, inside the runtime.
     fn alarm(&self) -> Alarm {
         Alarm::default()

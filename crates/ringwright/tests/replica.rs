@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
-use crate::common::loopback;
+use crate::common::{Cluster, loopback};
 
 /// Numbers in the order in which they were committed.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -277,20 +277,33 @@ impl State for Blocking {
     }
 }
 
-/// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit together with node 1.
+/// Starts one of two voters, from a builder or as from a corosync.conf. Its program may hang for 2 s.
+async fn start_voter(me: u8, is_built: bool) -> Node {
+    let hang_timeout = Duration::from_secs(2);
+    if is_built {
+        let peers = (1..=2).map(|id| (u32::from(id), IpAddr::V4(loopback(768 + 160 + id))));
+        let builder = Node::builder(me.into()).key([7; 32]).peers(peers);
+        let builder = builder.token_timeout(Duration::from_secs(1));
+        return builder.hang_timeout(hang_timeout).start().await.unwrap();
+    }
+    let node = Cluster::of_test(48).start(me);
+    node.vote_among([1, 2]).await.unwrap();
+    node.set_hang_timeout(hang_timeout).unwrap();
+    node
+}
+
 #[tokio::test]
 async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
-    let start = async |me: u32| {
-        let peers = (1..=2).map(|id| (u32::from(id), IpAddr::V4(loopback(768 + 160 + id))));
-        let builder = Node::builder(me)
-            .key([7; 32])
-            .peers(peers)
-            .token_timeout(Duration::from_secs(1));
-        let node = builder
-            .hang_timeout(Duration::from_secs(2))
-            .start()
-            .await
-            .unwrap();
+    // The two cases share the gate.
+    for is_built in [true, false] {
+        hang(is_built).await;
+    }
+}
+
+/// Node 1 leads, and its program has one thread, which `apply` blocks. Node 2 can only commit together with node 1.
+async fn hang(is_built: bool) {
+    let start = async move |me| {
+        let node = start_voter(me, is_built).await;
         let replica = node
             .replica("blocking", Blocking)
             .in_memory()
@@ -325,4 +338,23 @@ async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
     drop(open);
     done.send(()).unwrap();
     assert!(!first.unwrap().join().unwrap());
+}
+
+#[tokio::test]
+async fn a_majority_of_nodes_from_a_nodelist_creates_a_replica() {
+    let cluster = Cluster::of_test(49);
+    let nodes = [1, 2, 3].map(|me| cluster.start(me));
+    let open = async |at: usize, name| {
+        let replica = nodes[at].replica(name, List::default()).in_memory();
+        replica.timeout(Duration::from_secs(30)).await.unwrap()
+    };
+    let old = [
+        open(0, "old").await,
+        open(1, "old").await,
+        open(2, "old").await,
+    ];
+    assert_eq!(old[0].apply(7).await, Ok(1));
+    nodes[2].leave().await;
+    let new = [open(0, "new").await, open(1, "new").await];
+    assert_eq!(new[1].apply(7).await, Ok(1));
 }

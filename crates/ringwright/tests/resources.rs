@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use crate::common::{Cluster, Disk, TIME_LIMIT};
+use crate::common::{Cluster, Disk, OnCallersRuntime, TIME_LIMIT};
 use ringwright::{Driver, Executor, MemoryStore, Node, Refused, Store};
 use ringwright_node::manager::{Change, ChangeError, Event, Settings};
 use ringwright_node::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
@@ -135,7 +135,10 @@ fn an_address_moves_from_a_dead_node() {
             kernels: kernels.clone(),
             hangs: None,
         };
-        nodes.push(start(&cluster, agent));
+        let config = cluster.config(me).with_resources(Some(Settings::default()));
+        let (transport, address) = (OnCallersRuntime(cluster.udp(me)), watch::channel(true).1);
+        let node = Driver::start_with(config, 7, transport, MemoryStore::default(), address, agent);
+        nodes.push(node.unwrap());
     }
     let [first, second, third] = runtimes;
     let (two, three) = (nodes[1].clone(), nodes[2].clone());

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use ringwright_node::GroupName;
 use ringwright_node::coordination::registry::Command;
 use ringwright_node::coordination::{ClusterInput, Coordinator, Output, RingRequest};
-use ringwright_sims::coordination::{Judge, LEADER, LEDGER, Machine};
+use ringwright_sims::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);
@@ -251,7 +251,7 @@ impl World {
 
     fn work(&mut self) {
         for host in self.hosts.iter_mut().map(Arc::make_mut) {
-            host.machine.tell(ClusterInput::Alive);
+            host.machine.tell(ClusterInput::Alive(HANG_TIMEOUT));
             host.machine.work(&mut self.judge);
         }
     }

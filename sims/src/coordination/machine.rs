@@ -164,7 +164,9 @@ impl Machine {
         Open {
             name: id.0.to_string(),
             log: self.disk.logs.entry(id).or_default().clone(),
-            config: Config::new(self.node, peers.clone(), seed).with_log_bytes(LOG_BYTES),
+            config: Config::new(self.node, peers.clone(), seed)
+                .with_log_bytes(LOG_BYTES)
+                .with_recorded_creation(id != ReplicaId::REGISTRY),
             follows_cluster: true,
             timeout: TIMEOUT,
             restored_token: 0,
@@ -188,7 +190,6 @@ impl Machine {
             since_1970: Duration::ZERO,
             listening_time: Duration::ZERO,
             hang_timeout: HANG_TIMEOUT,
-            records_replicas: true,
         };
         self.replicas
             .insert(ReplicaId::REGISTRY, OpenReplica::default());
@@ -319,6 +320,7 @@ impl Machine {
             Output::Lease { until, .. } => judge.on_lease(now, self.number, global(until)),
             Output::Report(..)
             | Output::Hung(_)
+            | Output::Undecodable(_)
             | Output::View(_)
             | Output::Transmit { .. }
             | Output::Quorum(_) => {}

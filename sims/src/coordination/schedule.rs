@@ -71,6 +71,8 @@ enum Kind {
     Damaged,
     /// A machine of another cluster stands in its place.
     Neighbour,
+    /// A machine of a clone of the whole cluster stands in its place.
+    Cloned,
 }
 
 impl Kind {
@@ -102,6 +104,7 @@ impl Kind {
         Self::OldBackup,
         Self::Damaged,
         Self::Neighbour,
+        Self::Cloned,
     ];
 }
 
@@ -133,6 +136,8 @@ struct Host {
     opens_at: Duration,
     /// Its disk from before the faults.
     backup: Disk,
+    /// Its disk in a clone of the cluster, if a fault needs that.
+    cloned: Disk,
     /// The disks that were taken out, and will return.
     shelf: Vec<Disk>,
 }
@@ -238,6 +243,7 @@ impl Run {
             alive_at: Duration::ZERO,
             opens_at: Duration::MAX,
             backup: Disk::default(),
+            cloned: Disk::default(),
             shelf: Vec::new(),
         };
         Self {
@@ -287,6 +293,9 @@ impl Run {
             host.backup = host.machine.disk.clone();
             host.opens_at = start + self.rng.duration(STORM * 2);
         }
+        if self.faults.iter().any(|it| it.kind == Kind::Cloned) {
+            self.clone_cluster()?;
+        }
         let edges = self
             .faults
             .iter()
@@ -314,6 +323,26 @@ impl Run {
             self.host(node).machine.open(LAST, &all, seed);
         }
         self.until_served(&rest, LAST)
+    }
+
+    /// Starts copies of all disks in another world, and keeps these disks once they serve.
+    fn clone_cluster(&mut self) -> Result<(), String> {
+        let count = u32::try_from(self.hosts.len()).expect("few nodes");
+        let mut clone = Self::new(self.rng.bits(), count);
+        // The clone's lists and tokens continue this cluster's.
+        clone.judge = self.judge.clone();
+        for (node, host) in &mut clone.hosts {
+            clone.judge.on_end(*node);
+            host.machine.disk.clone_from(&self.hosts[node].backup);
+            host.machine.disk.doubt(Trust::Copied);
+        }
+        clone
+            .start()
+            .map_err(|why| format!("in the clone: {why}"))?;
+        for (node, host) in clone.hosts {
+            self.host(node).cloned = host.machine.disk;
+        }
+        Ok(())
     }
 
     /// Draws the faults. Returns a minority of the nodes, which has all that lose data.
@@ -357,12 +386,13 @@ impl Run {
         let Fault { kind, node, .. } = self.faults[at];
         let count = self.hosts.len();
         if Kind::DISKS.contains(&kind)
-            && (begins || matches!(kind, Kind::OldDiskReturns | Kind::Neighbour))
+            && (begins || matches!(kind, Kind::OldDiskReturns | Kind::Neighbour | Kind::Cloned))
         {
             self.switch_off(node);
             let Host {
                 machine,
                 backup,
+                cloned,
                 shelf,
                 ..
             } = self.host(node);
@@ -371,6 +401,7 @@ impl Run {
                 _ if !begins => *disk = shelf.pop().expect("the fault has taken a disk out"),
                 Kind::OldDiskReturns => shelf.push(std::mem::take(disk)),
                 Kind::Neighbour => shelf.push(std::mem::replace(disk, foreign_disk(count, node))),
+                Kind::Cloned => shelf.push(std::mem::replace(disk, cloned.clone())),
                 Kind::OldBackup => {
                     disk.clone_from(backup);
                     disk.doubt(Trust::Copied);
@@ -549,7 +580,7 @@ impl Run {
         }
         if now >= host.alive_at + HANG_TIMEOUT / HEARTBEATS / 2 {
             host.alive_at = now;
-            host.machine.tell(ClusterInput::Alive);
+            host.machine.tell(ClusterInput::Alive(HANG_TIMEOUT));
         }
         if now >= host.opens_at {
             host.machine.open(LATE, &self.peers, seed);
@@ -602,6 +633,23 @@ impl Run {
             .any(|it| it.kind == Kind::Pause && it.node == node)
     }
 
+    /// Returns true if a node's registry has all peers as voters, and none of its commands is under way. In a slow world, a command that
+    /// removes a peer may wait for longer than all faults last.
+    fn has_settled_peers(&self, node: u32) -> bool {
+        let Some(core) = self
+            .world
+            .node(NodeId(node))
+            .and_then(|it| it.coordinator())
+        else {
+            return false;
+        };
+        let registry = core.replica(ReplicaId::REGISTRY);
+        registry.is_some_and(|it| it.first_pending() > it.last_command())
+            && core
+                .view()
+                .is_some_and(|it| it.is_current && it.registry.voters() == self.peers)
+    }
+
     /// Runs until each of these nodes has its votes, and has had another command of this replica acknowledged, and one leads.
     fn until_served(&mut self, nodes: &BTreeSet<u32>, replica: ReplicaId) -> Result<(), String> {
         let end = self.now() + RECOVERY_MAX;
@@ -617,6 +665,7 @@ impl Run {
                 let count = self.hosts[node].machine.writes(replica);
                 count > 0
                     && count != writes[node]
+                    && self.has_settled_peers(*node)
                     && [ReplicaId::REGISTRY, LEDGER, replica]
                         .into_iter()
                         .all(has_vote)

@@ -87,16 +87,11 @@ impl Founding {
     }
 }
 
-/// Notices that the program has stopped running.
-#[derive(Clone, Debug, Hash)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-struct Watchdog {
-    /// The longest time from one heartbeat to the next.
-    patience: Duration,
-    /// When the last heartbeat came.
-    alive_at: Duration,
-    /// True while the program is taken to hang.
-    is_hung: bool,
+/// Returns when a program that runs now is taken to hang, unless it sends another heartbeat.
+fn hang_deadline(now: Duration, timeout: Duration) -> Duration {
+    let timeout = timeout.min(TIMEOUT_MAX);
+    // The program may have run on for most of a period after its last heartbeat.
+    now + timeout + timeout / HEARTBEATS
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -124,14 +119,12 @@ pub(super) struct Cluster {
     creations: VecMap<String, (Option<u64>, Creation)>,
     /// When to look again at a replica that waits for the last voters before it is created.
     creation_at: Option<Duration>,
-    /// See [`Start::records_replicas`].
-    pub(super) records_replicas: bool,
     /// The time of day at this node's time zero.
     zero_since_1970: Duration,
     /// Whether an empty node takes part in founding the cluster.
     founding: Founding,
-    /// Whether the program still runs.
-    watchdog: Watchdog,
+    /// When the program's next heartbeat is overdue.
+    hang_deadline: Duration,
     /// Once the node is leaving: until when it waits for the others to take note.
     leaves_at: Option<Duration>,
     /// The first of all its deadlines, as of its last outputs.
@@ -146,7 +139,6 @@ impl Cluster {
             .identity()
             .disk
             .expect("a replica has a disk");
-        let hang_timeout = start.hang_timeout.min(TIMEOUT_MAX);
         let founding = Founding {
             listens_until: Some(now + start.listening_time),
             is_automatic: start.profile.founds_by_itself,
@@ -165,15 +157,9 @@ impl Cluster {
             last_command: 0,
             creations: VecMap::new(),
             creation_at: None,
-            records_replicas: start.records_replicas,
             zero_since_1970: start.since_1970.saturating_sub(now),
             founding,
-            watchdog: Watchdog {
-                // The program may have run on for most of a period after its last heartbeat.
-                patience: hang_timeout + hang_timeout / HEARTBEATS,
-                alive_at: now,
-                is_hung: false,
-            },
+            hang_deadline: hang_deadline(now, start.hang_timeout),
             leaves_at: None,
             due: None,
         }
@@ -194,8 +180,8 @@ impl Cluster {
             ClusterInput::LetGo(token) => self.member.let_go(token),
             ClusterInput::Data(data) => self.member.set_data(data),
             ClusterInput::Key(key) => self.member.set_key(key),
-            ClusterInput::Alive => {
-                self.watchdog.alive_at = now;
+            ClusterInput::Alive(timeout) => {
+                self.hang_deadline = hang_deadline(now, timeout);
                 self.set_hung(false, outbox);
             }
             ClusterInput::Found(is_requested) => self.founding.is_requested = is_requested,
@@ -204,7 +190,7 @@ impl Cluster {
     }
 
     fn set_hung(&mut self, is_hung: bool, outbox: &mut Outbox) {
-        if replace(&mut self.watchdog.is_hung, is_hung) != is_hung {
+        if self.member.is_hung() != is_hung {
             self.member.set_hung(is_hung);
             outbox.outputs.push_back(Output::Hung(is_hung));
         }
@@ -212,18 +198,17 @@ impl Cluster {
 
     /// Returns when the program is taken to hang, if that would cost it something.
     fn hangs_at(&self) -> Option<Duration> {
-        let watchdog = &self.watchdog;
-        let at = watchdog.alive_at + watchdog.patience;
-        (!watchdog.is_hung && self.member.has_offers()).then_some(at)
+        (!self.member.is_hung() && self.member.has_offers()).then_some(self.hang_deadline)
     }
 
-    /// Handles the content of a datagram about a lease.
-    pub(super) fn on_datagram(&mut self, now: Duration, content: &[u8]) {
-        if let Ok((history, from, datagram)) = postcard::from_bytes::<(Option<u64>, _, _)>(content)
-            && history == self.view.identity.history
-        {
+    /// Handles the content of a datagram about a lease. Returns `None` if it can't be decoded.
+    pub(super) fn on_datagram(&mut self, now: Duration, content: &[u8]) -> Option<()> {
+        let (history, from, datagram) =
+            postcard::from_bytes::<(Option<u64>, _, _)>(content).ok()?;
+        if history == self.view.identity.history {
             self.member.on_datagram(now, from, datagram);
         }
+        Some(())
     }
 
     /// Handles the deadlines that have passed. Returns true if the replicas that wait for their creation need another look.

@@ -294,10 +294,7 @@ impl Instance {
                     }
                 }
                 replica::Output::Voters(ref voters) => {
-                    let is_done = |change: &mut Change| match voters.get(change.node) {
-                        Some(voter) => change.votes && voter.disk.is_some(),
-                        None => !change.votes,
-                    };
+                    let is_done = |it: &mut Change| voters.has_change(it.node, it.votes);
                     let done: Vec<_> = self.calls.changes.extract_if(.., is_done).collect();
                     for change in done {
                         self.report(Report::Call(change.call, Outcome::Changed), outbox);

@@ -47,7 +47,7 @@ pub struct Open {
     pub name: String,
     /// The stored log.
     pub log: Log,
-    /// The protocol's settings, with the first voters.
+    /// The protocol's settings, with the first voters. If they ask for a recorded creation, the cluster has to run.
     pub config: replica::Config,
     /// True if the replica takes the voters of the cluster, in place of the first voters in `config`.
     pub follows_cluster: bool,
@@ -75,8 +75,6 @@ pub struct Start {
     pub listening_time: Duration,
     /// The time without [`ClusterInput::Alive`] after which the program is taken to hang.
     pub hang_timeout: Duration,
-    /// True if the registry records the creation of the program's replicas, so that a majority can create one.
-    pub records_replicas: bool,
 }
 
 /// Input for one replica. The caller numbers its calls in ascending order.
@@ -153,8 +151,8 @@ pub enum ClusterInput {
     Data(Vec<u8>),
     /// The node's newest key has this fingerprint.
     Key(u32),
-    /// The program still runs. It says so [`HEARTBEATS`](super::HEARTBEATS) times within [`Start::hang_timeout`].
-    Alive,
+    /// The program still runs, and this is its hang timeout from now on. It says so [`HEARTBEATS`](super::HEARTBEATS) times within that time.
+    Alive(Duration),
     /// An operator asks for the cluster to be founded (true), or no longer does (false).
     Found(bool),
     /// A node of an existing cluster is looking for this node, which therefore mustn't found one.
@@ -204,6 +202,8 @@ pub enum Output {
     },
     /// The program hangs (true), or runs again (false).
     Hung(bool),
+    /// This many datagrams past the ring couldn't be decoded so far, and were dropped. It is only reported when the number has doubled.
+    Undecodable(u64),
     /// What this node knows of its cluster has changed.
     View(Box<View>),
 }

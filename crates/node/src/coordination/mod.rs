@@ -86,6 +86,8 @@ pub struct Coordinator {
     is_cluster_touched: bool,
     /// How far the node has got with leaving.
     leaving: Leaving,
+    /// The number of datagrams that couldn't be decoded.
+    undecodable: u64,
     /// The outputs, and the requests to the ring.
     outbox: Outbox,
 }
@@ -102,6 +104,7 @@ impl Coordinator {
             touched: BTreeSet::new(),
             is_cluster_touched: false,
             leaving: Leaving::No,
+            undecodable: 0,
             outbox: Outbox::default(),
         }
     }
@@ -129,8 +132,12 @@ impl Coordinator {
         Ok(())
     }
 
-    fn start(&mut self, now: Duration, start: Start) -> Result<(), Rejected> {
-        self.open(now, ReplicaId::REGISTRY, start.replica.clone())?;
+    fn start(&mut self, now: Duration, mut start: Start) -> Result<(), Rejected> {
+        let open = Open {
+            log: take(&mut start.replica.log),
+            ..start.replica.clone()
+        };
+        self.open(now, ReplicaId::REGISTRY, open)?;
         let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
         let mut cluster = Cluster::new(now, self.me, start, registry.expect("it was just opened"));
         cluster.member.on_restore(self.restored_token);
@@ -138,7 +145,7 @@ impl Coordinator {
         Ok(())
     }
 
-    fn open(&mut self, now: Duration, id: ReplicaId, mut open: Open) -> Result<(), Rejected> {
+    fn open(&mut self, now: Duration, id: ReplicaId, open: Open) -> Result<(), Rejected> {
         if self.leaving != Leaving::No {
             return Err(Rejected::Leaving);
         }
@@ -152,8 +159,6 @@ impl Coordinator {
             return Err(Rejected::Join(JoinError::TooMany));
         }
         self.restored_token = self.restored_token.max(open.restored_token);
-        let is_recorded = self.cluster.as_ref().is_some_and(|it| it.records_replicas);
-        open.config = open.config.with_recorded_creation(is_recorded);
         let mut instance = Instance::new(now, self.me, id, group.clone(), open);
         if let Some(cluster) = &mut self.cluster {
             cluster.instruct(now, &mut instance);
@@ -231,17 +236,28 @@ impl Coordinator {
 
     /// Handles a datagram that [isn't for the ring](is_direct).
     pub fn on_datagram(&mut self, now: Duration, datagram: &[u8]) {
-        if let Some((content, cluster)) = Topic::Leases.content(datagram).zip(self.cluster.as_mut())
-        {
-            cluster.on_datagram(now, content);
+        if self.pass_datagram(now, datagram).is_none() {
+            self.undecodable += 1;
+            if self.undecodable.is_power_of_two() {
+                let output = Output::Undecodable(self.undecodable);
+                self.outbox.outputs.push_back(output);
+            }
+        }
+    }
+
+    /// Passes a datagram to the cluster or a replica, if that runs here. Returns `None` if the datagram can't be decoded.
+    fn pass_datagram(&mut self, now: Duration, datagram: &[u8]) -> Option<()> {
+        if let Some(content) = Topic::Leases.content(datagram) {
             self.is_cluster_touched = true;
-        } else if let Some(content) = Topic::Replicas.content(datagram)
-            && let Ok(((from, group), message)) = postcard::take_from_bytes::<(u32, &[u8])>(content)
-            && let Ok(group) = GroupName::new(group)
-            && let Some(instance) = self.touch(&group)
-        {
+            let cluster = self.cluster.as_mut();
+            return cluster.map_or(Some(()), |it| it.on_datagram(now, content));
+        }
+        let content = Topic::Replicas.content(datagram)?;
+        let ((from, group), message) = postcard::take_from_bytes::<(u32, &[u8])>(content).ok()?;
+        if let Some(instance) = self.touch(&GroupName::new(group).ok()?) {
             instance.replica.on_direct(now, from, message);
         }
+        Some(())
     }
 
     /// Returns the replica of a group, which may have outputs afterwards.
@@ -470,12 +486,10 @@ impl Coordinator {
     pub fn have_replicas_followed(&self, node: u32, should_vote: bool) -> bool {
         let mut followers = self.replicas.values().filter(|it| it.follows_cluster);
         followers.all(|instance| {
-            let voters = instance.replica.committed_voters();
-            let has_followed = match voters.get(node) {
-                Some(voter) => should_vote && voter.disk.is_some(),
-                None => !should_vote,
-            };
-            has_followed
+            instance
+                .replica
+                .committed_voters()
+                .has_change(node, should_vote)
                 || instance.replica.history().is_none()
                 || should_vote && !instance.members.contains(&node)
         })

@@ -181,7 +181,7 @@ impl Replica {
                 awaited: commands.awaited().min(commands.first),
                 payloads: take(&mut commands.payloads).into(),
             };
-            self.send(&Message::Commands(self.log.history.id, batch));
+            self.send(&Message::Commands(self.log.history, batch));
         }
     }
 }

@@ -267,6 +267,9 @@ impl Replica {
         }
         match Message::from_bytes(message) {
             Some(Message::Hello(hello)) => self.on_hello(now, from, *hello),
+            // A clone's messages have the id of this member's history.
+            Some(Message::Proposal(_) | Message::Retired(_) | Message::Restart(..))
+                if self.is_unrelated_member(from) => {}
             Some(Message::Proposal(proposal)) => self.on_proposal(now, from, proposal),
             Some(Message::Promised {
                 term,
@@ -275,7 +278,7 @@ impl Replica {
             }) => self.on_promised(now, (from, disk), term, is_witness),
             Some(Message::Retired(disk)) if disk == self.disk => self.stop(Stop::Retired),
             Some(Message::Restart(id, reason)) => self.on_restart(now, id, reason),
-            Some(Message::Commands(id, batch)) if id == self.log.history.id => {
+            Some(Message::Commands(history, batch)) if history == self.log.history => {
                 self.fetching.commands_at = Some(now);
                 self.append(EntryKind::Commands(batch));
             }

@@ -121,17 +121,33 @@ impl Replica {
     /// Returns the members, without those whose logs are from another first start.
     pub fn related_members(&self) -> BTreeSet<u32> {
         let mut members = self.members.clone();
-        members.retain(|node| {
-            self.hellos
-                .get(node)
-                .is_none_or(|it| !self.is_unrelated(it))
-        });
+        members.retain(|node| !self.is_unrelated_member(*node));
         members
     }
 
     fn is_unrelated(&self, hello: &Hello) -> bool {
         let ids = hello.id().zip(self.history_id());
         ids.is_some_and(|(other, own)| other != own)
+    }
+
+    /// Returns true if this member may be an original, and the hello's sender a clone of the whole cluster.
+    ///
+    /// Copies of all disks retire the originals among themselves, in a forced term. Nothing shows whether the cluster was moved or cloned.
+    /// So a disk that this log doesn't know as a voter must not disable this member. After a move, the originals are off, and lack a majority.
+    fn is_from_clone(&self, from: u32, hello: &Hello) -> bool {
+        hello.id().is_some_and(|id| Some(id) == self.history_id())
+            && hello.history.forced > self.log.history.forced
+            && hello
+                .voters
+                .has_retired(self.config.me, self.disk, self.log.generation)
+            && !self.voters.has_vote(from, hello.disk)
+    }
+
+    /// Returns true if a member's last hello has shown a log from another first start, or from a clone.
+    pub(super) fn is_unrelated_member(&self, node: u32) -> bool {
+        self.hellos
+            .get(&node)
+            .is_some_and(|it| self.is_unrelated(it))
     }
 
     /// Returns the latest voters in the log, or else the first voters.
@@ -164,9 +180,13 @@ impl Replica {
         )
     }
 
-    pub(super) fn on_hello(&mut self, now: Duration, from: u32, hello: Hello) {
+    pub(super) fn on_hello(&mut self, now: Duration, from: u32, mut hello: Hello) {
         // A member gives up its lease before it sends a hello.
         self.leases.revoke(from, hello.disk);
+        if self.is_from_clone(from, &hello) {
+            // A clone is an installation of its own. This gives its history an id of its own, among this member's hellos.
+            hello.history.id ^= hello.history.forced.nonce | 1;
+        }
         if self.is_unrelated(&hello) {
             self.outputs.push_back(Output::Unrelated(from));
         } else if hello.id().is_some() && self.history_id().is_some() {

@@ -32,7 +32,6 @@ pub use view::Members;
 
 use crate::directory::{Directory, KeyChange};
 use crate::error::Refusal;
-use crate::heartbeat::HANG_TIMEOUT;
 use crate::replica::{self, OpenError, Parts, Prepared, RegistryState};
 use crate::{BoxFuture, CoordinationRequest, Node, host};
 use candidacy::{Candidacies, Candidacy};
@@ -65,12 +64,11 @@ pub(crate) async fn prepare(
     replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
-/// Starts the cluster on a node. The caller starts the heartbeats for `hang_timeout`, on the program's runtime.
+/// Starts the cluster on a node. The caller starts the heartbeats, on the program's runtime.
 pub(crate) fn start(
     node: &Node,
     prepared: Prepared,
     profile: Profile,
-    hang_timeout: Duration,
     directory: Option<Directory>,
 ) -> Handle {
     let parts = prepared.into_parts(
@@ -95,8 +93,7 @@ pub(crate) fn start(
         listening_time: directory
             .as_ref()
             .map_or(Duration::ZERO, |it| it.listening_time(profile.listed.len())),
-        hang_timeout,
-        records_replicas: directory.is_some(),
+        hang_timeout: node.heartbeat.timeout(),
         profile,
     };
     let input = Input::Start(Box::new(start));
@@ -199,9 +196,8 @@ impl Node {
                 ..Profile::default()
             };
             // Nothing is awaited from here on, so a dropped future never leaves a cluster without its handle.
-            let handle = start(self, prepared, profile, HANG_TIMEOUT, None);
-            self.heartbeat
-                .start(self.coordination.clone(), HANG_TIMEOUT);
+            let handle = start(self, prepared, profile, None);
+            self.heartbeat.start(self.coordination.clone());
             Ok(handle)
         };
         Box::pin(
@@ -210,7 +206,7 @@ impl Node {
         )
     }
 
-    /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`] and its like if some nodes of the
+    /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`], [`Node::replica`] and their like if some nodes of the
     /// file don't run this program, and on voters that make none of those calls. Default: the nodelist.
     ///
     /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.

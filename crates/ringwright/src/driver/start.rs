@@ -21,6 +21,7 @@ use crate::optional::{Recorder, ResourceRunner};
 use crate::request::channels;
 use crate::sessions::Sessions;
 use crate::store::DynStore;
+use crate::thread::NodeThread;
 use crate::{Batch, Counters, Node, Store, Transport, host};
 
 /// Why a node was not started.
@@ -32,6 +33,9 @@ pub enum StartError {
     /// The stored state cannot be read.
     #[error("the stored state cannot be read: {0}")]
     Store(io::Error),
+    /// The node's thread can't be started.
+    #[error("the node's thread can't be started: {0}")]
+    Thread(io::Error),
 }
 
 /// All that a node starts from, except its network.
@@ -87,10 +91,10 @@ impl Launch {
 }
 
 impl<T: Transport> Driver<T> {
-    /// Starts a node that runs no resources, on tokio's current runtime. The configuration's `resources` are ignored.
+    /// Starts a node that runs no resources. The configuration's `resources` are ignored.
     ///
-    /// Unlike [`Builder::start`](crate::Builder::start), this starts no thread: whatever blocks that runtime also stalls the ring. Call it on a
-    /// runtime of its own if the program may block.
+    /// The node runs on a thread of its own, so it goes on while the program blocks its runtime. In a simulation there is no other thread,
+    /// and neither is there for a transport that [needs the caller's runtime](Transport::needs_callers_runtime).
     ///
     /// `address` reports whether the node's own address is on this machine. The node starts when the address first appears; any
     /// earlier, it would form a ring alone. The socket is closed when the address disappears and bound again when it returns;
@@ -100,7 +104,7 @@ impl<T: Transport> Driver<T> {
     /// `seed` is the node's only source of randomness.
     ///
     /// # Errors
-    /// If the configuration is inconsistent, or the store can't be read.
+    /// If the configuration is inconsistent, the store can't be read, or no thread can be started.
     ///
     /// # Panics
     /// Panics outside a tokio runtime.
@@ -111,12 +115,33 @@ impl<T: Transport> Driver<T> {
         store: impl Store,
         address: watch::Receiver<bool>,
     ) -> Result<Node, StartError> {
+        let thread = Self::thread_for(&config, &transport)?;
+        Self::start_on(thread, config, seed, transport, store, address)
+    }
+
+    /// Like [`Driver::start`], on a thread that runs already.
+    pub(crate) fn start_on(
+        thread: NodeThread,
+        config: Config,
+        seed: u64,
+        transport: T,
+        store: impl Store,
+        address: watch::Receiver<bool>,
+    ) -> Result<Node, StartError> {
         let launch = Launch::load(config.with_resources(None), seed, store)?;
-        Ok(Self::launch(launch, transport, address))
+        Ok(Self::launch(thread, launch, transport, address))
+    }
+
+    fn thread_for(config: &Config, transport: &T) -> Result<NodeThread, StartError> {
+        if transport.needs_callers_runtime() {
+            Ok(NodeThread::of_caller())
+        } else {
+            NodeThread::start(config.me().0).map_err(StartError::Thread)
+        }
     }
 
     /// Like [`Driver::start`], but the node votes on leaders and shards from the start. Otherwise it only begins to vote when its
-    /// program makes a call such as [`Node::lead`] or [`Node::assign`].
+    /// program makes a call such as [`Node::lead`], [`Node::assign`] or [`Node::replica`].
     ///
     /// # Errors
     /// As [`Driver::start`].
@@ -157,11 +182,14 @@ impl<T: Transport> Driver<T> {
         address: watch::Receiver<bool>,
         executor: impl crate::Executor,
     ) -> Result<Node, StartError> {
+        let thread = Self::thread_for(&config, &transport)?;
         let launch = Launch::load_with(config, seed, store, executor)?;
-        Ok(Self::launch(launch, transport, address))
+        Ok(Self::launch(thread, launch, transport, address))
     }
 
     /// Like [`Driver::start_with`], but also records the node's inputs in `journal`. With `None`, nothing is recorded.
+    ///
+    /// The node runs on the caller's runtime: this is for the daemon, whose main thread is the node's own.
     ///
     /// # Errors
     /// As [`Driver::start`].
@@ -183,11 +211,23 @@ impl<T: Transport> Driver<T> {
             journal: journal.map(|journal| Box::new(journal) as Box<dyn Recorder>),
             ..Launch::load_with(config, seed, store, executor)?
         };
-        Ok(Self::launch(launch, transport, address))
+        Ok(Self::launch(
+            NodeThread::of_caller(),
+            launch,
+            transport,
+            address,
+        ))
     }
 
     /// Spawns the event loop, and returns its handle.
-    fn launch(launch: Launch, transport: T, address: watch::Receiver<bool>) -> Node {
+    fn launch(
+        thread: NodeThread,
+        launch: Launch,
+        transport: T,
+        address: watch::Receiver<bool>,
+    ) -> Node {
+        let runtime = thread.runtime();
+        let _entered = runtime.enter();
         let Launch {
             config,
             seed,
@@ -255,6 +295,7 @@ impl<T: Transport> Driver<T> {
         host::spawn(async move {
             let ended = driver.run().await;
             ended_tx.send_replace(Some(ended));
+            drop(thread);
         });
         handle
     }

@@ -3,8 +3,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::Refused;
 use crate::error::{Effect, Refusal, Stopped, Waiting};
+use crate::{ClusterError, Refused};
 
 /// Why a replica can't start.
 #[derive(Debug, thiserror::Error)]
@@ -33,6 +33,9 @@ pub enum OpenError {
     /// The log in this file has lost its vote for good, in an earlier run.
     #[error("{shown}: {1}", shown = .0.display())]
     Stopped(PathBuf, Stopped),
+    /// The node is from a corosync.conf, and can't join the cluster whose voters the replica would have.
+    #[error("{0}")]
+    Cluster(ClusterError),
 }
 
 /// Why a call of a replica failed. [`ApplyError::effect`] says whether its command was applied.

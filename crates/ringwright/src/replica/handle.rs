@@ -74,7 +74,12 @@ impl Prepared {
         timeout: Duration,
     ) -> Result<Arc<Handle>, OpenError> {
         static LAST_ID: AtomicU64 = AtomicU64::new(ReplicaId::REGISTRY.0);
-        let follows_cluster = among.is_none() && node.is_built();
+        let follows_cluster = among.is_none();
+        // A node from a corosync.conf may never join a cluster, unless one of its calls needs that.
+        let is_recorded = follows_cluster || node.is_built();
+        if follows_cluster {
+            node.cluster().await.map_err(OpenError::Cluster)?;
+        }
         let voters = match among {
             Some(voters) => voters,
             None => node.nodelist().await.map_err(OpenError::Refused)?,
@@ -90,6 +95,7 @@ impl Prepared {
             id,
             Box::new(Open {
                 follows_cluster,
+                config: open.config.with_recorded_creation(is_recorded),
                 ..open
             }),
         );

@@ -119,7 +119,7 @@ impl Node {
     /// ```
     ///
     /// `state` is a [`State`], or a [`Storage`] in [`Stored`]. It only matters when the replica is created: one node's then becomes that
-    /// of all. On a node from a [`Builder`](crate::Builder), a majority of the voters creates it; on other nodes, that takes all voters.
+    /// of all. A majority of the voters creates it.
     /// `docs/embedding/replicas.md` describes the guarantees and their cost.
     ///
     /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is dropped, the replica is closed again.
@@ -144,8 +144,8 @@ impl<S: Machine> Replication<S> {
     /// Gives the replica *voters* of its own: a command is committed once a majority of them has stored it. These are the first ones, the
     /// same on all nodes; [`Replica::add`] and [`Replica::remove`] change them.
     ///
-    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, it is the nodelist at the first
-    /// start; exclude nodes that don't run this program.
+    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, the first ones are the nodelist, or
+    /// those of [`Node::vote_among`]. On such a node, a replica with voters of its own needs no cluster, and all of them create it.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.settings.among = Some(nodes.into_iter().collect());
         self

@@ -183,6 +183,25 @@ impl Store for Disk {
     }
 }
 
+/// A transport that keeps its node on the test's runtime, so that the node dies with that runtime.
+pub(crate) struct OnCallersRuntime(pub(crate) Udp);
+
+impl Transport for OnCallersRuntime {
+    type Socket = UdpSocket;
+
+    async fn bind(&mut self) -> io::Result<UdpSocket> {
+        self.0.bind().await
+    }
+
+    fn reconfigure(&mut self, config: &Config, socket: Option<&mut UdpSocket>) {
+        self.0.reconfigure(config, socket);
+    }
+
+    fn needs_callers_runtime(&self) -> bool {
+        true
+    }
+}
+
 /// A transport whose sockets fail on demand.
 pub(crate) struct Flaky {
     pub(crate) udp: Udp,

@@ -1,0 +1,66 @@
+//! The thread that a node runs on, so that a program that blocks its own runtime stalls neither the ring nor the other nodes.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::mpsc;
+
+use tokio::runtime::{self, Handle, Runtime};
+use tokio::sync::oneshot;
+use tracing::subscriber::NoSubscriber;
+use tracing::{Dispatch, dispatcher};
+
+use crate::host;
+
+/// The place where a node's tasks run. A thread of its own ends when this value is dropped, and drops the tasks that are left.
+pub(crate) struct NodeThread {
+    /// The runtime for the node's tasks.
+    runtime: Handle,
+    /// Keeps the thread running; `None` if the runtime is the caller's.
+    _keeps_running: Option<oneshot::Sender<Infallible>>,
+}
+
+impl NodeThread {
+    /// Returns the caller's runtime, and starts no thread.
+    pub(crate) fn of_caller() -> Self {
+        Self {
+            runtime: Handle::current(),
+            _keeps_running: None,
+        }
+    }
+
+    /// Starts a thread with a runtime for node `me`. A simulated machine has only the caller's thread.
+    pub(crate) fn start(me: u32) -> io::Result<Self> {
+        if host::simulated().is_some() {
+            return Ok(Self::of_caller());
+        }
+        let (keeps_running, dropped) = oneshot::channel();
+        let (hand_over, handed_over) = mpsc::channel::<Runtime>();
+        let logger = dispatcher::get_default(Dispatch::clone);
+        let run = move || {
+            // The caller may have a subscriber for its own thread only. Without any, a global one may still come later.
+            let _logger = (!logger.is::<NoSubscriber>()).then(|| dispatcher::set_default(&logger));
+            if let Ok(runtime) = handed_over.recv() {
+                let Err(_) = runtime.block_on(dropped);
+            }
+        };
+        // The thread comes first. If it failed later, the runtime would be dropped in the caller's task, where tokio forbids that.
+        let thread = std::thread::Builder::new().name(format!("ringwright-{me}"));
+        thread.spawn(run)?;
+        let runtime = runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        let handle = runtime.handle().clone();
+        hand_over
+            .send(runtime)
+            .expect("the thread waits for its runtime");
+        Ok(Self {
+            runtime: handle,
+            _keeps_running: Some(keeps_running),
+        })
+    }
+
+    /// Returns the runtime for the node's tasks.
+    pub(crate) fn runtime(&self) -> Handle {
+        self.runtime.clone()
+    }
+}
