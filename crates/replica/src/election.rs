@@ -29,7 +29,7 @@ pub enum Obstacle {
     NoBackup(u32),
     /// At the first start, this node is configured with other voters.
     Disagrees(u32),
-    /// Too few voters answer, and this node has a log of another first start.
+    /// Too few voters answer, and this node has a log of another first start, or one of the two logs is from a clone.
     Unrelated(u32),
     /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
     TooDamaged,
@@ -97,12 +97,18 @@ impl<'a> Election<'a> {
             .iter()
             .filter(|(_, it)| it.id().is_none() || it.id() == id);
         let mut hellos: VecMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
-        let unrelated = all.keys().copied().find(|it| !hellos.contains_key(it));
         let (&proposer, &best) = hellos.iter().max_by_key(|(node, hello)| {
             let forced = hello.id().map(|_| hello.history.forced);
             (forced, hello.last, hello.commands, Reverse(**node))
         })?;
         hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
+        // Copies of all disks have retired the originals in a forced term, and are an installation of their own.
+        let is_unrelated =
+            |node: &u32, hello: &Hello| !hellos.contains_key(node) && hello.history != best.history;
+        let unrelated = all
+            .iter()
+            .find(|(node, hello)| is_unrelated(node, hello))
+            .map(|(node, _)| *node);
         Some(Self {
             hellos,
             proposer,

@@ -1,4 +1,24 @@
 //! Configures a node from a corosync.conf.
+//!
+//! ```no_run
+//! use ringwright::{Driver, FileStore, NodeId, from_conf};
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let (path, me) = ("/etc/corosync/corosync.conf", NodeId(1));
+//! let parsed = from_conf::parse(path, std::fs::read(path)?);
+//! let mut config = parsed.accepted()?;
+//! from_conf::resolve(&mut config).await?;
+//! let settings = from_conf::settings(&config, me)?;
+//! let store = FileStore::open(&settings.state_dir, me)?;
+//! let (seed, address) = (std::process::id().into(), tokio::sync::watch::channel(true).1);
+//! let node = Driver::start(settings.node, seed, settings.transport, store, address)?;
+//! let indexer = node.lead("indexer").await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Driver::start`](crate::Driver::start) returns before the node has started. The node waits, and logs why, while its address is missing,
+//! its port is in use, or its directory is full. Calls about leaders, shards, replicas and members wait with it, without a timeout.
 
 mod knet;
 
@@ -13,6 +33,7 @@ use ringwright_node::{NET_MTU_DEFAULT, NET_MTU_RANGE, NodeEntry, NodeId};
 use tokio::net::lookup_host;
 
 pub use knet::links_of;
+pub use ringwright_config::parse;
 
 use crate::{MulticastGroup, Network, Udp};
 

@@ -12,7 +12,7 @@ use crate::output::Culprit;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Status {
-    /// True if it has caught up with a term that a majority follows.
+    /// True if it has caught up with the beginning of a term that a majority follows. It may lag since: compare `applied` and `committed`.
     pub serves: bool,
     /// Why no term can begin.
     pub obstacle: Option<Obstacle>,

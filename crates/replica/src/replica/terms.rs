@@ -118,11 +118,18 @@ impl Replica {
         self.config.creation.as_ref().map(|it| it.history)
     }
 
-    /// Returns the members, without those whose logs are from another first start.
+    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired.
     pub fn related_members(&self) -> BTreeSet<u32> {
         let mut members = self.members.clone();
-        members.retain(|node| !self.is_unrelated_member(*node));
+        members.retain(|node| !self.is_unrelated_member(*node) && !self.is_retired_member(*node));
         members
+    }
+
+    /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops. But if this member is its clone, it
+    /// stays in the group, and takes part in nothing.
+    fn is_retired_member(&self, node: u32) -> bool {
+        let (hello, voters) = (self.hellos.get(&node), &self.committed_voters);
+        hello.is_some_and(|it| voters.has_retired(node, it.disk, it.generation))
     }
 
     fn is_unrelated(&self, hello: &Hello) -> bool {
@@ -135,12 +142,21 @@ impl Replica {
     /// Copies of all disks retire the originals among themselves, in a forced term. Nothing shows whether the cluster was moved or cloned.
     /// So a disk that this log doesn't know as a voter must not disable this member. After a move, the originals are off, and lack a majority.
     fn is_from_clone(&self, from: u32, hello: &Hello) -> bool {
+        let is_replaced = |node, disk| {
+            hello
+                .voters
+                .get(node)
+                .is_some_and(|it| it.disk != Some(disk))
+        };
+        // This member may have become a voter after the copies were made. A minority that an operator has forced to go on is no clone.
+        let replaces_originals =
+            is_replaced(self.config.me, self.disk) || self.voters.is_majority(is_replaced);
         hello.id().is_some_and(|id| Some(id) == self.history_id())
             && hello.history.forced > self.log.history.forced
-            && hello
-                .voters
-                .has_retired(self.config.me, self.disk, self.log.generation)
+            && self.log.generation.is_some()
+            && !hello.voters.has_vote(self.config.me, self.disk)
             && !self.voters.has_vote(from, hello.disk)
+            && replaces_originals
     }
 
     /// Returns true if a member's last hello has shown a log from another first start, or from a clone.
@@ -217,7 +233,8 @@ impl Replica {
         let is_related = self
             .hellos
             .get(&from)
-            .is_some_and(|it| it.id().is_none() || it.id() == self.history_id());
+            .is_some_and(|it| it.id().is_none() || it.id() == self.history_id())
+            && !self.is_retired_member(from);
         if let Phase::Discovering(discovery) = &mut self.phase {
             discovery.sees_term |= is_related && term > self.log.promised;
         }
@@ -404,8 +421,11 @@ impl Replica {
         };
         self.failed_attempts += 1;
         // A member that hangs sends no new hello, so it isn't chosen again.
-        self.hellos.retain(|_, hello| {
+        // The members that ignore this message keep their hellos.
+        let voters = &self.committed_voters;
+        self.hellos.retain(|node, hello| {
             hello.id().is_some() && id.or(own).is_some() && hello.id() != id.or(own)
+                || voters.has_retired(*node, hello.disk, hello.generation)
         });
         self.discover(now, forced);
     }

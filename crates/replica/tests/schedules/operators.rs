@@ -1,6 +1,6 @@
 //! What operators do, and damage that no log shows.
 
-use ringwright_replica::{Obstacle, Stop};
+use ringwright_replica::{Obstacle, Stop, Trust};
 
 use crate::world::{Disk, World};
 
@@ -29,6 +29,37 @@ fn a_disk_of_another_installation_is_ignored() {
         assert!(matches!(obstacle(&world, at), Some(Obstacle::Unrelated(_))));
         assert!(world.commits((at + 1) % 3));
         assert_eq!(world.list_of((at + 2) % 3).unwrap()[..3], world.list);
+    }
+}
+
+/// Copies of all disks have served elsewhere. Then one disk of either cluster turns up in the other.
+#[test]
+fn a_cluster_and_its_clone_ignore_each_other() {
+    for seed in 0..60 {
+        let (original, mut clone) = (running(seed), running(seed));
+        for at in 0..3 {
+            clone.crash(at);
+            clone.hosts[at].disk.doubt(Trust::Copied);
+        }
+        clone.connect(0..3);
+        assert!((0..3).all(|at| clone.commits(at)));
+        let (mut world, other) = if seed % 2 == 0 {
+            (original, clone)
+        } else {
+            (clone, original)
+        };
+        world.crash(2);
+        (world.hosts[2].disk, world.is_lossy) = (other.hosts[2].disk.clone(), true);
+        world.connect(0..3);
+        assert!(world.commits(0) && world.commits(1));
+        assert!(
+            matches!(obstacle(&world, 2), Some(Obstacle::Unrelated(_))),
+            "{seed}: {}",
+            world.describe()
+        );
+        // Leaderships only move away from a node that isn't among these members.
+        let members = world.hosts[0].replica.as_ref().unwrap().related_members();
+        assert_eq!(members, [0, 1].into());
     }
 }
 
