@@ -36,6 +36,8 @@ pub(crate) struct Following {
     pub(crate) reported: u64,
     pub(crate) ordered: u64,
     pub(crate) delivered: u64,
+    /// Index up to which this member had reported the log when it lost that log in this term; 0 if it hasn't.
+    pub(crate) lost: u64,
     /// Reports go through the ring until they reach the entry before the last reminder, and until this time.
     pub(crate) reminded: u64,
     pub(crate) ordered_until: Duration,
@@ -112,6 +114,11 @@ impl Following {
     pub(crate) fn note_stored(&mut self, from: u32, index: u64) {
         let stored = self.stored.entry(from).or_default();
         *stored = index.max(*stored);
+    }
+
+    /// Forgets what a member has reported. What was committed stays so.
+    pub(crate) fn forget_stored(&mut self, from: u32) {
+        self.stored.remove(&from);
     }
 
     /// Finds up to which index a majority has stored the log. These are the `voters` at the entry `end`; later ones aren't known here.

@@ -76,6 +76,8 @@ pub(crate) enum TermMessage {
     Wait(u32),
     /// The sender misses reports of what is stored.
     Reminder,
+    /// The sender has lost its log, so its reports in this term no longer hold.
+    LogLost,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

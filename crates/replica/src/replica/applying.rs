@@ -284,7 +284,15 @@ impl Replica {
         self.leases.end();
         self.fetching.on_break();
         if let Phase::Following(following) = &mut self.phase {
-            following.is_matched = false;
+            (following.is_matched, following.saved) = (false, 0);
+            following.lost = following.lost.max(following.reported);
+            if following.reported > 0 {
+                self.send_in_term(TermMessage::LogLost);
+            }
+        }
+        // The entries that are still being written are lost too, so they must not be acknowledged.
+        for save in &mut self.saves.pending {
+            save.stores = None;
         }
     }
 

@@ -52,7 +52,7 @@ impl Replica {
             "a majority is counted for an unknown entry"
         );
         assert!(
-            following.reported <= following.saved,
+            following.reported <= following.saved.max(following.lost),
             "an entry is acknowledged before it is stored"
         );
         assert!(

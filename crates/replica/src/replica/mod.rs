@@ -315,6 +315,7 @@ impl Replica {
         let me = self.config.me;
         match message {
             TermMessage::Stored(index) => self.on_stored(from, index),
+            TermMessage::LogLost => self.on_log_lost(from),
             TermMessage::Reminder => self.on_reminder(now),
             TermMessage::Barrier { number, lease } => {
                 self.on_barrier(now, (from, disk), number, lease);
@@ -408,7 +409,7 @@ impl Replica {
         let Phase::Following(following) = &self.phase else {
             return;
         };
-        let (first, majority) = (following.first, following.majority);
+        let (needed, majority) = (following.first.max(following.lost), following.majority);
         if following.is_matched && self.log.base.is_some() {
             while self.tail.before().index < self.log.last().index && self.tail.pop().is_some() {}
             while self.tail.before() == self.log.last()
@@ -418,8 +419,9 @@ impl Replica {
                 self.save(Change::Append(entry));
                 self.save_committed();
             }
-            // Sound logs have agreed on this term, so its beginning has all that was committed before.
-            if self.log.trust != Trust::Sound && self.log.last().index >= first {
+            // Sound logs have agreed on this term, so its beginning has all that was committed before. A log that was lost during the term
+            // also needs all that it has acknowledged since.
+            if self.log.trust != Trust::Sound && self.log.last().index >= needed {
                 self.save(Change::Trust(self.log.history, Trust::Sound));
             }
         }

@@ -1,7 +1,7 @@
 //! Reports of what a member has stored. They go straight to the other members, so that a writer keeps the right to send on the ring,
 //! and has its answer after one round trip.
 //!
-//! A report is true whenever it arrives. A member only counts it up to the last entry that the ring has delivered there, so it knows
+//! A report is true whenever it arrives, unless the disk has failed since. A member only counts it up to the last entry that the ring has delivered there, so it knows
 //! the voters and the leases of each entry that it commits.
 //!
 //! Direct reports may be lost. A member that waits in vain reminds the others, who then report through the ring as well, as they do at
@@ -101,6 +101,18 @@ impl Replica {
         following.count(&self.voters, self.tail.end().index);
         if following.is_established() {
             self.failed_attempts = 0;
+        }
+    }
+
+    /// Forgets a member's reports. Otherwise members that are behind would wait for entries from that member.
+    pub(super) fn on_log_lost(&mut self, from: u32) {
+        let Phase::Following(following) = &mut self.phase else {
+            return;
+        };
+        following.forget_stored(from);
+        // No report is under way: this member's log is only back after a request that comes later in the ring's order.
+        if from == self.config.me {
+            (following.reported, following.ordered, following.delivered) = (0, 0, 0);
         }
     }
 

@@ -81,6 +81,12 @@ impl Schedule {
             (7, true) => world.hosts[at].hangs ^= true,
             (8, true) => return world.hosts[at].is_full ^= true,
             (9, true) => return self.backups[at].clone_from(&world.hosts[at].disk),
+            (10..=12, true) if may_damage => {
+                // The panic makes the replica load its snapshot.
+                world.hosts[at].has_rotten_snapshot = true;
+                world.command(at, Some(POISON));
+                return world.handle_outputs(at);
+            }
             (0..=10, false) => world.start(at),
             _ => {}
         }

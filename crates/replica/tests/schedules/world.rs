@@ -116,6 +116,8 @@ pub(crate) struct Host {
     /// True while its replica does nothing, or its disk doesn't; the ring goes on.
     pub(crate) hangs: bool,
     pub(crate) is_full: bool,
+    /// True if the next snapshot that the running replica loads turns out to be damaged. The log is then lost, but keeps its identity.
+    pub(crate) has_rotten_snapshot: bool,
     /// Why its replica has ended.
     pub(crate) stop: Option<Stop>,
 }
@@ -341,6 +343,9 @@ impl World {
                 host.has_panicked |= host.list.0.last() == Some(&POISON);
                 replica.on_applied(now, applied);
                 self.compare(at);
+            }
+            Output::Load { .. } if std::mem::take(&mut host.has_rotten_snapshot) => {
+                replica.on_loaded(now, false);
             }
             Output::Load { file, .. } => {
                 host.list = List::load(&host.disk.files[&file]);
