@@ -606,8 +606,29 @@ impl Run {
                 ));
             }
             self.check_hung_leader()?;
+            self.check_retirements()?;
         }
         Ok(())
+    }
+
+    /// Fails if a node has stopped as retired, although no fault ever touches its disk.
+    fn check_retirements(&self) -> Result<(), String> {
+        let is_victim = |node| {
+            self.faults
+                .iter()
+                .any(|it| it.node == node && Kind::DISKS.contains(&it.kind))
+        };
+        let mut retired = self
+            .hosts
+            .iter()
+            .filter(|(_, it)| it.machine.disk.is_retired);
+        match retired.find(|(node, _)| !is_victim(**node)) {
+            Some((node, _)) => Err(format!(
+                "the healthy node {node} is retired at {:?}",
+                self.now()
+            )),
+            None => Ok(()),
+        }
     }
 
     /// Fails if a program still leads after it has hung for too long.

@@ -267,9 +267,7 @@ impl Replica {
         }
         match Message::from_bytes(message) {
             Some(Message::Hello(hello)) => self.on_hello(now, from, *hello),
-            // A clone's messages have the id of this member's history.
-            Some(Message::Proposal(_) | Message::Retired(_) | Message::Restart(..))
-                if self.is_unrelated_member(from) => {}
+            Some(message) if self.may_be_from_clone(from, &message) => {}
             Some(Message::Proposal(proposal)) => self.on_proposal(now, from, proposal),
             Some(Message::Promised {
                 term,

@@ -159,8 +159,24 @@ impl Replica {
             && replaces_originals
     }
 
+    /// Returns true for a message that would disturb this member, and that a clone may have sent. A clone's history has the same id.
+    pub(super) fn may_be_from_clone(&self, from: u32, message: &Message) -> bool {
+        // A message from before the last change of the members comes ahead of its sender's hello.
+        let (is_unknown, is_unrelated) = (!self.hellos.contains_key(&from), || {
+            self.is_unrelated_member(from)
+        });
+        match message {
+            Message::Retired(_) => is_unknown || is_unrelated(),
+            Message::Proposal(it) => {
+                is_unknown && it.history.forced > self.log.history.forced || is_unrelated()
+            }
+            Message::Restart(..) => is_unrelated(),
+            _ => false,
+        }
+    }
+
     /// Returns true if a member's last hello has shown a log from another first start, or from a clone.
-    pub(super) fn is_unrelated_member(&self, node: u32) -> bool {
+    fn is_unrelated_member(&self, node: u32) -> bool {
         self.hellos
             .get(&node)
             .is_some_and(|it| self.is_unrelated(it))
