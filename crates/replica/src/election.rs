@@ -39,7 +39,7 @@ impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NoMajority => f.write_str("no majority of the voters answers with a sound log"),
-            Self::FirstStart => f.write_str("this node has no log: the first start needs all voters, and a replacement has to wait until its predecessor is off"),
+            Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop that one"),
             Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
             Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
             Self::NoBackup(node) => write!(f, "node {node} can't find the backup that it was told to restore"),

@@ -1,8 +1,8 @@
 //! Reports of what a member has stored. They go straight to the other members, so that a writer keeps the right to send on the ring,
 //! and has its answer after one round trip.
 //!
-//! A report is true whenever it arrives, unless the disk has failed since. A member only counts it up to the last entry that the ring has delivered there, so it knows
-//! the voters and the leases of each entry that it commits.
+//! A report is true whenever it arrives, unless the disk has failed since. A member only counts it up to the last entry that the ring
+//! has delivered there, so it knows the voters and the leases of each entry that it commits.
 //!
 //! Direct reports may be lost. A member that waits in vain reminds the others, who then report through the ring as well, as they do at
 //! the beginning of a term.

@@ -87,6 +87,7 @@ impl Disk {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent faults")]
 pub(crate) struct Host {
     pub(crate) replica: Option<Replica>,
     /// The state.

@@ -206,8 +206,8 @@ impl Node {
         )
     }
 
-    /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`], [`Node::replica`] and their like if some nodes of the
-    /// file don't run this program, and on voters that make none of those calls. Default: the nodelist.
+    /// Names the first voters of a node that runs from a corosync.conf. Call it before [`Node::lead`], [`Node::replica`] and their like
+    /// if some nodes of the file don't run this program, and on voters that make none of those calls. Default: the nodelist.
     ///
     /// Cancel safe: if the future is dropped, the node has no voters yet, and the call may be repeated.
     ///

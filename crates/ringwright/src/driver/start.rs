@@ -22,7 +22,7 @@ use crate::request::channels;
 use crate::sessions::Sessions;
 use crate::store::DynStore;
 use crate::thread::NodeThread;
-use crate::{Batch, Counters, Node, Store, Transport, host};
+use crate::{Batch, Counters, Ended, Node, Store, Transport, host};
 
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
@@ -292,11 +292,15 @@ impl<T: Transport> Driver<T> {
             reason: None,
             journal,
         };
+        driver.spawn(thread, ended_tx);
+        handle
+    }
+
+    /// Runs the event loop on the current runtime, reports its end, and then ends its thread.
+    fn spawn(self, thread: NodeThread, ended: watch::Sender<Option<Ended>>) {
         host::spawn(async move {
-            let ended = driver.run().await;
-            ended_tx.send_replace(Some(ended));
+            ended.send_replace(Some(self.run().await));
             drop(thread);
         });
-        handle
     }
 }
