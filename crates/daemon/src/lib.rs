@@ -377,6 +377,7 @@ fn refused(error: &StartError) -> Failure {
         StartError::Config(ConfigError::Quorum(_)) => status::QUORUM,
         StartError::Config(_) => status::CONFIG,
         StartError::Store(_) => status::RING_ID,
+        StartError::Thread(_) => unreachable!("the daemon's node runs on the main thread"),
     };
     Failure::with_status(status, error)
 }
