@@ -19,12 +19,12 @@ use tracing::{Instrument, info_span};
 use crate::address::{Address, Place};
 use crate::cluster::{self, DATA_MAX};
 use crate::directory::{Directory, Keys};
+use crate::driver::NodeThread;
 use crate::error::Stopped;
 use crate::heartbeat::{HANG_TIMEOUT, HangTimeout};
 use crate::knet::Bound;
 use crate::replica::OpenError;
 use crate::secret::Secret;
-use crate::thread::NodeThread;
 use crate::{BoxFuture, Driver, FileStore, MemoryStore, Node, StartError, host};
 
 /// A node whose own name takes longer than this to resolve listens on all addresses.

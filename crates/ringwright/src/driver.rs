@@ -5,6 +5,7 @@ mod outputs;
 mod requests;
 mod start;
 mod storing;
+mod thread;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -35,6 +36,7 @@ use crate::store::SharedStore;
 use crate::{Batch, Counters, Ended, Socket, Transport};
 pub use start::StartError;
 use storing::StableSaver;
+pub(crate) use thread::NodeThread;
 
 /// First and last pause between attempts to bind; the pause doubles each time.
 const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(1));

@@ -102,7 +102,6 @@ mod sessions;
 mod socket;
 mod statistics;
 mod store;
-mod thread;
 mod udp;
 
 pub use address::Address;

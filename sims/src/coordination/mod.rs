@@ -4,6 +4,7 @@
 //! programs see. [`schedule`] runs them on the fast engine under random faults, and the package `ringwright-model` runs them on a model of
 //! the ring under all faults within a bound.
 
+mod fault;
 mod judge;
 mod machine;
 pub mod schedule;

@@ -13,6 +13,7 @@ use ringwright_node::coordination::replica::Trust;
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
 
+use super::fault::{Fault, Kind};
 use super::judge::Judge;
 use super::machine::{Disk, HANG_TIMEOUT, LEADER, LEDGER, Machine, SHARDS};
 use crate::script::{Link, Store, Verb};
@@ -39,87 +40,6 @@ const SLOW_SYNC: Duration = Duration::from_secs(2);
 const WORK_PERIOD: Duration = Duration::from_millis(300);
 /// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest world.
 const RECOVERY_MAX: Duration = Duration::from_mins(3);
-
-/// What happens to a machine for a while.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    Crash,
-    /// All machines crash.
-    Blackout,
-    Pause,
-    Cut,
-    CutFromOne,
-    Deaf,
-    /// Its datagrams are lost, repeated and reordered.
-    Lossy,
-    SlowDisk,
-    /// Its disk finishes nothing.
-    FullDisk,
-    /// Its program does nothing, while its node goes on.
-    Hang,
-    /// Its program drops its leadership and its shards, and offers again afterwards.
-    DroppedHandles,
-    /// It is removed from the peers, and added again.
-    Resize,
-    /// It boots with an empty disk.
-    Replaced,
-    /// It boots with an empty disk, and afterwards with the disk that it had before.
-    OldDiskReturns,
-    /// It boots with a copy of its disk from before the faults.
-    OldBackup,
-    /// It boots with logs that it finds damaged.
-    Damaged,
-    /// A machine of another cluster stands in its place.
-    Neighbour,
-    /// A machine of a clone of the whole cluster stands in its place.
-    Cloned,
-}
-
-impl Kind {
-    const MACHINES: &[Self] = &[
-        Self::Crash,
-        Self::Blackout,
-        Self::Pause,
-        Self::Cut,
-        Self::CutFromOne,
-        Self::Deaf,
-        Self::Lossy,
-        Self::SlowDisk,
-        Self::FullDisk,
-        Self::Hang,
-        Self::DroppedHandles,
-        Self::Resize,
-    ];
-    /// These leave the nodes and the network alone, so they must cost no lease.
-    const BESIDE_THE_NODE: &[Self] = &[
-        Self::SlowDisk,
-        Self::FullDisk,
-        Self::Hang,
-        Self::DroppedHandles,
-    ];
-    /// These only hit a minority of the machines.
-    const DISKS: &[Self] = &[
-        Self::Replaced,
-        Self::OldDiskReturns,
-        Self::OldBackup,
-        Self::Damaged,
-        Self::Neighbour,
-        Self::Cloned,
-    ];
-}
-
-#[derive(Clone, Debug)]
-struct Fault {
-    kind: Kind,
-    /// The machine.
-    node: u32,
-    /// The other machine of a cut from one.
-    other: u32,
-    /// When it begins, from the beginning of the faults.
-    start: Duration,
-    /// When it ends.
-    end: Duration,
-}
 
 /// A machine, and what the faults have made of it.
 struct Host {

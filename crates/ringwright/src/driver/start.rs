@@ -10,8 +10,8 @@ use ringwright_node::{Config, ConfigError, Instant, Node as Core, Stable};
 use tokio::sync::{Mutex, mpsc, watch};
 use tracing::error;
 
-use super::Driver;
 use super::storing::StableSaver;
+use super::{Driver, NodeThread};
 use crate::clock::Clock;
 use crate::coordination::Coordination;
 use crate::feed::Feed;
@@ -21,7 +21,6 @@ use crate::optional::{Recorder, ResourceRunner};
 use crate::request::channels;
 use crate::sessions::Sessions;
 use crate::store::DynStore;
-use crate::thread::NodeThread;
 use crate::{Batch, Counters, Ended, Node, Store, Transport, host};
 
 /// Why a node was not started.
