@@ -30,7 +30,7 @@ const ADOPTION_TIME: Duration = Duration::from_secs(10);
 /// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::Config::with_identity).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The random number that identifies the node's cluster; `None` until the node has joined or founded one.
+    /// The random number that identifies the node's cluster; `None` until the node has joined or founded a cluster.
     pub cluster: Option<u64>,
     /// The random number that identifies the node's disk.
     pub disk: u64,

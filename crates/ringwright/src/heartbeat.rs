@@ -96,8 +96,10 @@ impl Heartbeat {
 
 impl Node {
     /// Sets how long the program may hang before this node gives up its leaderships and shards; see
-    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). This also works on a node from a corosync.conf, where the runtime that
-    /// counts is the one that made the first call about leaders, shards or replicas. Default: 10 s.
+    /// [`Builder::hang_timeout`](crate::Builder::hang_timeout). Default: 10 s.
+    ///
+    /// This method also works on a node from a corosync.conf. Such a node watches the tokio runtime from which the program made its first
+    /// call about leaders, shards or replicas: the program hangs while that runtime runs no task.
     ///
     /// # Errors
     /// [`Refusal::HangTimeoutTooShort`] for less than 100 ms.

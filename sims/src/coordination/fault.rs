@@ -76,7 +76,7 @@ pub(super) struct Fault {
     pub(super) kind: Kind,
     /// The machine.
     pub(super) node: u32,
-    /// The other machine of a cut from one.
+    /// For [`Kind::CutFromOne`], the machine from which `node` is cut off. Other kinds of fault ignore this field.
     pub(super) other: u32,
     /// When it begins, from the beginning of the faults.
     pub(super) start: Duration,

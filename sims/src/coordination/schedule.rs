@@ -56,7 +56,7 @@ struct Host {
     opens_at: Duration,
     /// Its disk from before the faults.
     backup: Disk,
-    /// Its disk in a clone of the cluster, if a fault needs that.
+    /// This machine's disk in a clone of the cluster. The disk is empty unless the run has a fault of [`Kind::Cloned`].
     cloned: Disk,
     /// The disks that were taken out, and will return.
     shelf: Vec<Disk>,

@@ -43,7 +43,8 @@ impl NodeThread {
                 let Err(_) = runtime.block_on(dropped);
             }
         };
-        // The thread comes first. If it failed later, the runtime would be dropped in the caller's task, where tokio forbids that.
+        // The thread is started before the runtime is built. In the other order, a failure to start the thread would drop the runtime
+        // inside the caller's task, and tokio panics if a runtime is dropped inside a task.
         let thread = std::thread::Builder::new().name(format!("ringwright-{me}"));
         thread.spawn(run)?;
         let runtime = runtime::Builder::new_current_thread()

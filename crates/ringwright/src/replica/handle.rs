@@ -75,7 +75,8 @@ impl Prepared {
     ) -> Result<Arc<Handle>, OpenError> {
         static LAST_ID: AtomicU64 = AtomicU64::new(ReplicaId::REGISTRY.0);
         let follows_cluster = among.is_none();
-        // A node from a corosync.conf may never join a cluster, unless one of its calls needs that.
+        // The cluster's registry records a replica's creation. A node from a corosync.conf only starts the registry on demand, so a
+        // replica with its own voters can't rely on the registry there.
         let is_recorded = follows_cluster || node.is_built();
         if follows_cluster {
             node.cluster().await.map_err(OpenError::Cluster)?;

@@ -144,8 +144,9 @@ impl<S: Machine> Replication<S> {
     /// Gives the replica *voters* of its own: a command is committed once a majority of them has stored it. These are the first ones, the
     /// same on all nodes; [`Replica::add`] and [`Replica::remove`] change them.
     ///
-    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, the first ones are the nodelist, or
-    /// those of [`Node::vote_among`]. On such a node, a replica with voters of its own needs no cluster, and all of them create it.
+    /// Default: the cluster's voters, which [`Node::add_peer`] changes. For a node from a corosync.conf, the cluster's first voters are the
+    /// nodelist, or the nodes given to [`Node::vote_among`]. If `among` is used on a node from a corosync.conf, the replica needs no
+    /// cluster, but is only created once all of the replica's voters have opened it.
     pub fn among(mut self, nodes: impl IntoIterator<Item = u32>) -> Self {
         self.settings.among = Some(nodes.into_iter().collect());
         self
