@@ -39,7 +39,7 @@ pub use ringwright_turmoil::internal::Rng;
 pub use ringwright_turmoil::seeds;
 pub use settings::Settings;
 pub use setup::{Machine, Setup};
-pub use step::{Environment, Executor, Step};
+pub use step::{Call, Environment, Executor, Step};
 pub use timeline::Timeline;
 pub use turmoil::Turmoil;
 pub use world::{Status, Unsupported, World};

@@ -32,7 +32,8 @@ pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
 
 impl PrimitiveInfo {
     fn new(cib: &Cib, primitive: &Primitive, sets: &[&[NvSet]]) -> Self {
-        let is = |name, value| meta(sets, name).and_then(parse_bool) == Some(value);
+        let text = |name| meta(sets, name).or_else(|| value(&cib.rsc_defaults, name));
+        let is = |name, value| text(name).and_then(parse_bool) == Some(value);
         let priority = meta(sets, "priority").map(|text| parse_score(text).into());
         let role = meta(sets, "target-role");
         Self {
@@ -58,11 +59,6 @@ impl PrimitiveIndex {
                 .or_insert_with(|| PrimitiveInfo::new(cib, primitive, &sets));
         }
         Self(all)
-    }
-
-    /// Returns true if any primitive is unmanaged.
-    pub fn has_unmanaged(&self) -> bool {
-        self.0.values().any(|primitive| primitive.is_unmanaged)
     }
 
     /// Returns a primitive. The id may be that of a clone instance.

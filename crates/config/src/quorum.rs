@@ -62,6 +62,19 @@ impl Quorum {
 }
 
 impl Config {
+    /// Returns the reason why a node with this file is patient, whatever runs on it; `None` if it may be fast.
+    #[must_use]
+    pub fn patience(&self) -> Option<ringwright_totem::ring::Cause> {
+        use ringwright_totem::ring::{Cause, FailureDetection};
+        let timing = &self.totem.timing;
+        let needs_no_majority =
+            self.quorum.provider.is_some() && !self.quorum_options().is_plain_majority();
+        let is_auto = timing.failure_detection() == FailureDetection::Auto;
+        timing
+            .patience()
+            .or((is_auto && needs_no_majority).then_some(Cause::Quorum))
+    }
+
     /// Returns the options for votequorum, including the nodes with their votes. Before [`Config::resolve`], nodes with unknown
     /// ids are missing.
     #[must_use]

@@ -36,7 +36,7 @@ use ringwright::journal::Journal;
 use ringwright::{Driver, Ended, FileStore, StartError};
 use ringwright_config::Config;
 use ringwright_control::daemon::{CommandLine, Options};
-use ringwright_linux::address::Expiry;
+use ringwright_linux::address::{self, Expiry};
 use ringwright_linux::{Addresses, Interfaces, LinuxExecutor, Privileges, Watchdog};
 use ringwright_node::{ConfigError, manager};
 use ringwright_term::{Failure, Outcome};
@@ -73,6 +73,11 @@ mod status {
 
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
+    if address::is_guard() {
+        scheduling::follow_parent();
+        return address::run_guard().map_or(ExitCode::from(status::FATAL), |()| ExitCode::SUCCESS);
+    }
+    address::enable_guard();
     ringwright_term::run(|line: CommandLine| run(&line.options))
 }
 

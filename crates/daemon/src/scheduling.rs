@@ -24,12 +24,6 @@ pub(super) fn apply(scheduling: Scheduling) {
     let ids: Vec<_> = ids.iter().map(String::as_str).collect();
     match scheduling {
         Scheduling::RealTime => {
-            let chrt = |id| {
-                run(
-                    "chrt",
-                    &["--reset-on-fork", "--rr", "--pid", REAL_TIME_PRIORITY, id],
-                )
-            };
             if let Err(why) = ids.iter().copied().try_for_each(chrt) {
                 warn!(
                     "cannot enable real-time scheduling (system.sched_rr): {why}; the token may be late on a busy machine"
@@ -40,6 +34,22 @@ pub(super) fn apply(scheduling: Scheduling) {
         Scheduling::Nice(Some(nice)) => renice(nice, &ids),
         Scheduling::Nice(None) => {}
     }
+}
+
+/// Gives this process real-time scheduling if its parent has that. After a failure the process keeps ordinary scheduling.
+pub(super) fn follow_parent() {
+    let parent = std::os::unix::process::parent_id().to_string();
+    let policy = Command::new("chrt").args(["--pid", &parent]).output();
+    if policy.is_ok_and(|it| String::from_utf8_lossy(&it.stdout).contains("SCHED_RR")) {
+        let _ = chrt(&std::process::id().to_string());
+    }
+}
+
+fn chrt(id: &str) -> Result<(), String> {
+    run(
+        "chrt",
+        &["--reset-on-fork", "--rr", "--pid", REAL_TIME_PRIORITY, id],
+    )
 }
 
 fn renice(nice: i8, ids: &[&str]) {

@@ -18,7 +18,7 @@ use tracing::{debug, warn};
 use crate::Watchdog;
 use crate::address::{self, AddressExecutor, Expiry, Words};
 use crate::agent::{self, FenceAgents, Paths, Reloads};
-use crate::worker::LEASES;
+use crate::worker::FILTER;
 
 /// The implementation of floating addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,6 +186,11 @@ impl Executor for LinuxExecutor {
         self.leases.renew(resource, until).await
     }
 
+    async fn await_network(&self, action: &Action) {
+        let nodes = self.cluster().hosts.values().copied().collect();
+        self.leases.await_network(action, nodes).await;
+    }
+
     async fn set_nodes(&self, nodes: &[NodeEntry]) {
         let hosts = nodes.iter();
         let hosts = hosts.filter_map(|node| Some((node.id, *node.links.first()?)));
@@ -204,7 +209,7 @@ impl Executor for LinuxExecutor {
             return;
         }
         let allow = move || address::allow_revocation(ticket.map(Words::new));
-        if let Err(error) = LEASES.run(allow).await {
+        if let Err(error) = FILTER.run(allow).await {
             warn!("other hosts cannot revoke this host's leases: nf_tables: {error}");
         }
     }

@@ -12,7 +12,7 @@ use tokio::sync::watch as channel;
 use tracing::{info, warn};
 
 use crate::interfaces::{Address, Carrier, Interfaces, Link};
-use crate::netlink::Netlink;
+use crate::netlink;
 use crate::worker::ADDRESSES;
 
 /// Keeps a table of this network namespace's interfaces and addresses up to date, on tokio's current runtime, until all receivers
@@ -92,26 +92,21 @@ async fn read() -> io::Result<Interfaces> {
 
 /// Reads the current interfaces and addresses.
 pub(crate) fn interfaces() -> io::Result<Interfaces> {
-    let netlink = Netlink::open()?;
     let links = RouteNetlinkMessage::GetLink(LinkMessage::default());
-    let links = netlink.dump(links, |entry| match entry {
+    let links = netlink::dump(links, |entry| match entry {
         RouteNetlinkMessage::NewLink(message) => Some(link(&message)),
         _ => None,
     })?;
     Ok(Interfaces {
         links: links.into_iter().collect(),
-        addresses: addresses(&netlink)?,
+        addresses: all_addresses()?,
     })
 }
 
 /// Reads all current addresses, in the kernel's order.
 pub(crate) fn all_addresses() -> io::Result<Vec<Address>> {
-    addresses(&Netlink::open()?)
-}
-
-fn addresses(netlink: &Netlink) -> io::Result<Vec<Address>> {
     let all = RouteNetlinkMessage::GetAddress(AddressMessage::default());
-    netlink.dump(all, |entry| match entry {
+    netlink::dump(all, |entry| match entry {
         RouteNetlinkMessage::NewAddress(message) => address(&message),
         _ => None,
     })

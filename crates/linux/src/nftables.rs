@@ -1,10 +1,10 @@
 //! Batched `nf_tables` requests, which the kernel applies atomically (`linux/netfilter/nf_tables.h`).
 
+use std::cell::Cell;
 use std::io;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_REQUEST};
+use rtnetlink::packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL, NLM_F_REQUEST};
 use rtnetlink::sys::{Socket, SocketAddr, protocols::NETLINK_NETFILTER};
 
 const SUBSYSTEM: u16 = 10;
@@ -17,8 +17,6 @@ const NFT_SET_TIMEOUT: u32 = 1 << 4;
 const NFT_SET_EVAL: u32 = 1 << 5;
 /// Length, type, flags, sequence and port.
 const HEADER_LEN: usize = 16;
-/// Runs before connection tracking, which should not see dropped packets.
-const PRIORITY: i32 = -300;
 
 /// The protocol family of a table (`NFPROTO_*`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,27 +26,36 @@ pub(crate) enum Family {
     Arp = 3,
 }
 
-/// The direction in which a chain sees packets: to this host's programs, or from them.
+/// A chain of rules, by the packets that it sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Hook {
+pub(crate) enum Chain {
+    /// Sees packets as they arrive, also those that the host will forward, before connection tracking and any translation.
     In,
+    /// Like `In`, but after connection tracking.
+    Tracked,
+    /// Sees packets as they leave, also those that the host forwards, after any translation.
     Out,
+    /// Sees only the packets that a rule sends there with [`Expression::Renewals`].
+    Renewals,
 }
 
-impl Hook {
-    /// `NF_INET_*` for IP, `NF_ARP_*` for ARP.
-    fn number(self, family: Family) -> u32 {
-        match (self, family) {
-            (Self::In, Family::Arp) => 0,
-            (Self::In, _) | (Self::Out, Family::Arp) => 1,
-            (Self::Out, _) => 3,
-        }
+impl Chain {
+    /// Returns the hook (`NF_INET_*` for IP, `NF_ARP_*` for ARP) and the priority there.
+    fn hook(self, family: Family) -> Option<(u32, i32)> {
+        Some(match (self, family) {
+            (Self::Renewals, _) => return None,
+            (Self::In, _) => (0, -300),
+            (Self::Tracked, _) => (0, -150),
+            (Self::Out, Family::Arp) => (1, 300),
+            (Self::Out, Family::Inet) => (4, 300),
+        })
     }
 
-    fn chain(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
-            Self::In => "input",
-            Self::Out => "output",
+            Self::In | Self::Tracked => "arriving",
+            Self::Out => "leaving",
+            Self::Renewals => "renewals",
         }
     }
 }
@@ -87,6 +94,10 @@ pub(crate) enum Key {
     Mark,
     /// The value that [`Expression::Protocols`] loads.
     Protocols,
+    /// An IPv4 address, and the name that [`Expression::Interface`] adds.
+    Ipv4OnInterface,
+    /// The same for IPv6.
+    Ipv6OnInterface,
 }
 
 /// A step of a rule; the rule only continues if it matches.
@@ -96,6 +107,16 @@ pub(crate) enum Expression<'a> {
     Version,
     /// Loads the packet type, as `PACKET_*`: 0 for frames addressed to this host alone.
     PacketType,
+    /// Loads the index of the interface on which the packet arrived, in the host's byte order.
+    InterfaceIndex,
+    /// Adds the name of the packet's interface in this chain to a loaded address of this many bytes.
+    Interface(Chain, u32),
+    /// Matches if connection tracking translates the destination of the packet's connection.
+    IsRedirected,
+    /// Matches unless this host owns the destination of an arriving packet, or the source of a leaving packet.
+    IsForeign(Chain),
+    /// Continues in [`Chain::Renewals`].
+    Renewals,
     /// Loads bytes from the packet.
     Take {
         of: Header,
@@ -126,20 +147,31 @@ pub(crate) enum Expression<'a> {
     Drop,
 }
 
-/// The register that expressions load and test, and its second four bytes.
+/// The register that expressions load and test, and its first four bytes; the next numbers stand for the following bytes.
 const REGISTER: u32 = 1;
-const REGISTER_PART_2: u32 = 9;
+const REGISTER_PART_1: u32 = 8;
 
 /// Facts about a packet (`NFT_META_*`).
 #[derive(Clone, Copy)]
 enum Meta {
     Protocol = 1,
     Mark = 3,
+    InterfaceIndex = 4,
+    ArrivalInterface = 6,
+    DepartureInterface = 7,
     Version = 15,
     PacketType = 19,
 }
 
 impl Meta {
+    fn interface(chain: Chain) -> Self {
+        if chain == Chain::Out {
+            Self::DepartureInterface
+        } else {
+            Self::ArrivalInterface
+        }
+    }
+
     fn load(self, register: u32) -> Attribute {
         let data = [(1, register), (2, self as u32)].map(|(n, v)| Attribute::number(n, v));
         Attribute::expression("meta", &data)
@@ -151,6 +183,8 @@ impl Expression<'_> {
     fn attributes(self) -> Vec<Attribute> {
         /// `NFT_DYNSET_OP_UPDATE`: also restarts the timeout of an existing element.
         const UPDATE: u32 = 1;
+        /// `NFT_JUMP`.
+        const JUMP: i32 = -3;
         let number = Attribute::number;
         let payload =
             |of: Header, offset, len| vec![number(2, of as u32), number(3, offset), number(4, len)];
@@ -165,13 +199,19 @@ impl Expression<'_> {
             Self::Version => return vec![Meta::Version.load(REGISTER)],
             Self::PacketType => return vec![Meta::PacketType.load(REGISTER)],
             Self::Protocols => {
-                return [REGISTER, REGISTER_PART_2]
+                return [REGISTER, REGISTER_PART_1 + 1]
                     .map(|to| Meta::Protocol.load(to))
                     .into();
             }
             Self::Mark(bytes) => {
-                return vec![Meta::Mark.load(REGISTER), Attribute::replace(*bytes)];
+                return vec![Meta::Mark.load(REGISTER), Attribute::bits([0; 4], *bytes)];
             }
+            Self::InterfaceIndex => return vec![Meta::InterfaceIndex.load(REGISTER)],
+            Self::Interface(chain, len) => {
+                return vec![Meta::interface(chain).load(REGISTER_PART_1 + len / 4)];
+            }
+            Self::IsRedirected => return Attribute::is_redirected(),
+            Self::IsForeign(chain) => return Attribute::is_foreign(chain),
             Self::Take { of, offset, len } => {
                 let mut data = payload(of, offset, len);
                 data.push(number(1, REGISTER));
@@ -181,10 +221,7 @@ impl Expression<'_> {
                 "immediate",
                 vec![number(1, REGISTER), Attribute::value(2, bytes)],
             ),
-            Self::Is(bytes) => {
-                let value = Attribute::value(3, bytes);
-                ("cmp", vec![number(1, REGISTER), number(2, 0), value])
-            }
+            Self::Is(bytes) => return vec![Attribute::compare(true, bytes)],
             Self::Put(set, time) => (
                 "dynset",
                 vec![
@@ -209,13 +246,8 @@ impl Expression<'_> {
             }
             Self::In(set) => ("lookup", lookup(set, 0)),
             Self::NotIn(set) => ("lookup", lookup(set, 1)),
-            Self::Drop => {
-                let verdict = Attribute::nested(2, &[number(1, 0)]);
-                (
-                    "immediate",
-                    vec![number(1, 0), Attribute::nested(2, &[verdict])],
-                )
-            }
+            Self::Drop => return vec![Attribute::verdict(0, None)],
+            Self::Renewals => return vec![Attribute::verdict(JUMP, Some(Chain::Renewals))],
         };
         vec![Attribute::expression(name, &data)]
     }
@@ -259,19 +291,61 @@ impl Attribute {
         Self::nested(1, &[Self::text(1, name), Self::nested(2, data)])
     }
 
-    /// An expression that replaces all bits of the loaded value.
-    fn replace(bytes: [u8; 4]) -> Self {
+    /// An expression that keeps some bits of the loaded value, and then flips some.
+    fn bits(kept: [u8; 4], flipped: [u8; 4]) -> Self {
         let [from, to, len] =
             [(1, REGISTER), (2, REGISTER), (3, 4)].map(|(n, v)| Self::number(n, v));
-        let (mask, xor) = (Self::value(4, &[0; 4]), Self::value(5, &bytes));
+        let (mask, xor) = (Self::value(4, &kept), Self::value(5, &flipped));
         Self::expression("bitwise", &[from, to, len, mask, xor])
+    }
+
+    /// An expression that matches if the loaded value equals these bytes, or if it differs from them.
+    fn compare(is_equal: bool, bytes: &[u8]) -> Self {
+        let (register, operator) = (
+            Self::number(1, REGISTER),
+            Self::number(2, (!is_equal).into()),
+        );
+        Self::expression("cmp", &[register, operator, Self::value(3, bytes)])
+    }
+
+    fn verdict(code: i32, chain: Option<Chain>) -> Self {
+        let mut verdict = vec![Self::new(1, &code.to_be_bytes())];
+        verdict.extend(chain.map(|chain| Self::text(2, chain.name())));
+        let value = Self::nested(2, &[Self::nested(2, &verdict)]);
+        Self::expression("immediate", &[Self::number(1, 0), value])
+    }
+
+    fn is_redirected() -> Vec<Self> {
+        const NFT_CT_STATUS: u32 = 2;
+        const IPS_DST_NAT: u32 = 1 << 5;
+        vec![
+            Self::expression(
+                "ct",
+                &[Self::number(1, REGISTER), Self::number(2, NFT_CT_STATUS)],
+            ),
+            Self::bits(IPS_DST_NAT.to_ne_bytes(), [0; 4]),
+            Self::compare(false, &[0; 4]),
+        ]
+    }
+
+    fn is_foreign(chain: Chain) -> Vec<Self> {
+        const NFT_FIB_RESULT_ADDRTYPE: u32 = 3;
+        const RTN_LOCAL: u32 = 2;
+        // `NFTA_FIB_F_SADDR` and `NFTA_FIB_F_DADDR`.
+        let address = if chain == Chain::Out { 1 } else { 2 };
+        let data = [(1, REGISTER), (2, NFT_FIB_RESULT_ADDRTYPE), (3, address)]
+            .map(|(n, v)| Self::number(n, v));
+        vec![
+            Self::expression("fib", &data),
+            Self::compare(false, &RTN_LOCAL.to_ne_bytes()),
+        ]
     }
 
     pub(crate) fn table(name: &str) -> Vec<Self> {
         vec![Self::text(1, name)]
     }
 
-    /// A set with individual timeouts. Rules can add elements to a set of marks.
+    /// A set with individual timeouts. Rules can add elements to a set of marks or of plain addresses, or renew them.
     pub(crate) fn set(table: &str, name: &str, key: Key) -> Vec<Self> {
         // The type as which `nft` shows them, and their length.
         let (kind, len) = match key {
@@ -279,8 +353,10 @@ impl Attribute {
             Key::Ipv6 => (8, 16),
             Key::Mark => (19, 4),
             Key::Protocols => (10 * 64 + 10, 8),
+            Key::Ipv4OnInterface => (7 * 64 + 41, 20),
+            Key::Ipv6OnInterface => (8 * 64 + 41, 32),
         };
-        let is_dynamic = key == Key::Mark;
+        let is_dynamic = matches!(key, Key::Mark | Key::Ipv4 | Key::Ipv6);
         let flags = NFT_SET_TIMEOUT | if is_dynamic { NFT_SET_EVAL } else { 0 };
         let [flags, kind, len] = [(3, flags), (4, kind), (5, len)].map(|(n, v)| Self::number(n, v));
         vec![
@@ -293,35 +369,36 @@ impl Attribute {
         ]
     }
 
-    pub(crate) fn chain(table: &str, family: Family, hook: Hook) -> Vec<Self> {
-        let place = [
-            Self::number(1, hook.number(family)),
-            Self::new(2, &PRIORITY.to_be_bytes()),
-        ];
-        vec![
-            Self::text(1, table),
-            Self::text(3, hook.chain()),
-            Self::nested(4, &place),
-            Self::text(7, "filter"),
-        ]
+    fn chain(table: &str, family: Family, chain: Chain) -> Vec<Self> {
+        let mut attributes = vec![Self::text(1, table), Self::text(3, chain.name())];
+        if let Some((hook, priority)) = chain.hook(family) {
+            let place = [Self::number(1, hook), Self::new(2, &priority.to_be_bytes())];
+            attributes.extend([Self::nested(4, &place), Self::text(7, "filter")]);
+        }
+        attributes
     }
 
-    pub(crate) fn rule(table: &str, hook: Hook, expressions: &[Expression<'_>]) -> Vec<Self> {
+    fn rule(table: &str, chain: Chain, expressions: &[Expression<'_>]) -> Vec<Self> {
         let expressions: Vec<_> = expressions.iter().flat_map(|e| e.attributes()).collect();
-        let mut rule = Self::rules(table, hook);
+        let mut rule = Self::rules(table, chain);
         rule.push(Self::nested(4, &expressions));
         rule
     }
 
     /// All rules of a chain.
-    pub(crate) fn rules(table: &str, hook: Hook) -> Vec<Self> {
-        vec![Self::text(1, table), Self::text(2, hook.chain())]
+    fn rules(table: &str, chain: Chain) -> Vec<Self> {
+        vec![Self::text(1, table), Self::text(2, chain.name())]
     }
 
     /// An element of a set, which expires after `time`.
     pub(crate) fn element(table: &str, set: &str, key: &[u8], time: Option<Duration>) -> Vec<Self> {
+        /// The timeout that a listing shows beside the time that is left. A rule may give the element more time than it had at first,
+        /// and the kernel refuses to load a listing in which more time is left than the timeout.
+        const TIMEOUT: Duration = Duration::from_hours(24);
         let mut element = vec![Self::value(1, key)];
-        element.extend(time.map(|time| Self::time(4, time)));
+        if let Some(time) = time {
+            element.extend([Self::time(4, time.max(TIMEOUT)), Self::time(5, time)]);
+        }
         let mut attributes = Self::elements(table, set);
         attributes.push(Self::nested(3, &[Self::nested(1, &element)]));
         attributes
@@ -358,6 +435,39 @@ impl Batch {
         self.message(kind, flags, family as u8, 0, attributes);
     }
 
+    /// Adds an element to a set, and makes the whole batch fail if the set has it already.
+    pub(crate) fn add_new_element(&mut self, family: Family, element: &[Attribute]) {
+        let kind = SUBSYSTEM << 8 | MessageType::AddElement as u16;
+        self.message(kind, NLM_F_CREATE | NLM_F_EXCL, family as u8, 0, element);
+    }
+
+    /// Creates a chain if it is missing, and replaces its rules.
+    pub(crate) fn set_rules<'a>(
+        &mut self,
+        table: &str,
+        family: Family,
+        chain: Chain,
+        rules: impl IntoIterator<Item = Vec<Expression<'a>>>,
+    ) {
+        self.add(
+            family,
+            MessageType::AddChain,
+            &Attribute::chain(table, family, chain),
+        );
+        self.add(
+            family,
+            MessageType::DeleteRule,
+            &Attribute::rules(table, chain),
+        );
+        for rule in rules {
+            self.add(
+                family,
+                MessageType::AddRule,
+                &Attribute::rule(table, chain, &rule),
+            );
+        }
+    }
+
     fn message(&mut self, kind: u16, flags: u16, family: u8, subsystem: u16, parts: &[Attribute]) {
         let [high, low] = subsystem.to_be_bytes();
         let body = [vec![family, 0, high, low], joined(parts)].concat();
@@ -370,7 +480,7 @@ impl Batch {
         self.0.extend(body);
     }
 
-    /// Sends the batch. On error, returns the kernel's first error, and nothing was changed.
+    /// Sends the batch, which blocks while another program changes the packet filter. On error, returns the kernel's first error, and nothing was changed.
     pub(crate) fn send(mut self) -> io::Result<()> {
         self.message(BATCH_END, 0, 0, SUBSYSTEM, &[]);
         match self.ask()? {
@@ -382,8 +492,7 @@ impl Batch {
 
     /// Returns the kernel's first answer. The kernel has finished all requests by then.
     fn ask(&self) -> io::Result<Option<Vec<u8>>> {
-        let mut open = SOCKET.lock().unwrap_or_else(PoisonError::into_inner);
-        let socket = match open.take() {
+        let socket = match SOCKET.take() {
             Some(socket) => socket,
             None => connected()?,
         };
@@ -399,13 +508,16 @@ impl Batch {
             }
         }
         // Not reached after an error: the socket isn't reused, because late answers could be mistaken for others.
-        *open = Some(socket);
+        SOCKET.set(Some(socket));
         Ok(first)
     }
 }
 
-/// The socket is kept open, because the kernel waits for all CPUs before it closes one, 10 to 25 ms.
-static SOCKET: Mutex<Option<Socket>> = Mutex::new(None);
+thread_local! {
+    /// Each thread has its own socket, so that a query doesn't wait for another thread's batch. The socket is kept open, because the
+    /// kernel waits for all CPUs before it closes one, 10 to 25 ms.
+    static SOCKET: Cell<Option<Socket>> = const { Cell::new(None) };
+}
 
 fn connected() -> io::Result<Socket> {
     let mut socket = Socket::new(NETLINK_NETFILTER)?;

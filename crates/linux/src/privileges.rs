@@ -7,7 +7,7 @@ use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::packet_route::address::AddressMessage;
 use socket2::{Domain, Protocol, Socket, Type};
 
-use crate::netlink::Netlink;
+use crate::netlink;
 
 /// This process's privileges, determined by calls that change nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ impl Privileges {
     pub fn probe() -> io::Result<Self> {
         // Try to remove an address without an interface; the kernel checks the privilege first.
         let nothing = RouteNetlinkMessage::DelAddress(AddressMessage::default());
-        let refused = Netlink::open()?.change(nothing, 0).err();
+        let refused = netlink::change(nothing, 0).err();
         let net_admin = refused.is_none_or(|error| error.raw_os_error() != Some(nix::libc::EPERM));
         let raw = Socket::new(Domain::IPV6, Type::RAW, Some(Protocol::ICMPV6));
         // Without IPv6, only packet sockets are available.

@@ -13,8 +13,12 @@ use tokio::sync::oneshot;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// Renews leases in the packet filter. It never makes a request of rtnetlink, whose lock any ordinary process may hold.
+/// Renews leases by packets to the packet filter. It makes no call that waits for another program.
 pub(crate) static LEASES: Worker = Worker::new("leases");
+
+/// Changes the packet filter for leases that are held, which waits for any other program that does so. It never makes a request of
+/// rtnetlink, whose lock any ordinary process may hold.
+pub(crate) static FILTER: Worker = Worker::new("filter");
 
 /// Reads interfaces, and adds and removes addresses.
 pub(crate) static ADDRESSES: Worker = Worker::new("addresses");
@@ -22,14 +26,16 @@ pub(crate) static ADDRESSES: Worker = Worker::new("addresses");
 /// Starts the threads that hold floating addresses, and returns the kernel's ids of them, as `chrt` and `renice` take them.
 ///
 /// A lease ends if they don't run in time, so a program that raises the priority of a node's thread should raise theirs too. They
-/// start no programs.
+/// start no programs except the guard of addresses.
 #[must_use]
 pub fn lease_threads() -> Vec<u32> {
-    let threads = [&LEASES, &ADDRESSES].into_iter().filter_map(Worker::thread);
+    let threads = [&LEASES, &FILTER, &ADDRESSES]
+        .into_iter()
+        .filter_map(Worker::thread);
     threads.map(|(_, id)| *id).collect()
 }
 
-/// A thread that makes calls one after the other. Each caller waits for its answer, which bounds the queue.
+/// A thread that makes calls one after the other. Each caller waits until its call is over, which bounds the queue.
 pub(crate) struct Worker {
     name: &'static str,
     thread: OnceLock<Option<(Sender<Job>, u32)>>,
@@ -58,6 +64,13 @@ impl Worker {
             Some((jobs, id.recv().ok()?))
         };
         self.thread.get_or_init(start).as_ref()
+    }
+
+    /// Queues a call without waiting for it. The caller must not queue another before this call has begun.
+    pub(crate) fn post(&self, call: impl FnOnce() + Send + 'static) {
+        if let Some((jobs, _)) = self.thread() {
+            let _ = jobs.send(Box::new(call));
+        }
     }
 
     /// Makes a call on this thread. The call is made even if the future is dropped meanwhile.

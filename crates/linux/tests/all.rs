@@ -2,6 +2,7 @@
 
 mod agents;
 mod announcements;
+mod connection;
 mod defence;
 mod executor;
 mod firewall;

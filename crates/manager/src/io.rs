@@ -136,6 +136,14 @@ pub enum Output {
     Store(StoredCib),
     /// Carry out an action, and answer.
     Act(Action),
+    /// Answer with [`Input::Done`] once this host is connected to the network that this start needs. The nodes that this node misses may
+    /// be quorate too, so a host that is cut off must not take over from them.
+    AwaitNetwork {
+        /// The attempt.
+        attempt: AttemptId,
+        /// The start that waits.
+        action: Action,
+    },
     /// The attempt is no longer needed. No answer is required.
     Cancel(AttemptId),
     /// Move the end of a resource's lease, to a later or an earlier time, and answer.

@@ -74,7 +74,9 @@ pub use sync::message::FEATURE;
 use fencing::state::Fencings;
 use fencing::watchdog::Watchdog;
 use lease::Leases;
-use lease::length::LeaseLength;
+use lease::contest::NetworkChecks;
+use lease::others::Others;
+use lease::terms::Terms;
 use lease::tickets::Tickets;
 use lease::timers::Lengths;
 use lease::vouch::Vouching;
@@ -127,8 +129,14 @@ pub struct Manager {
     local: Local,
     calls: u32,
     retries: Retries,
+    /// The leases that this node holds.
     leases: Leases,
-    lease_length: LeaseLength,
+    /// The terms on which this node holds addresses.
+    terms: Terms,
+    /// What this node knows about the leases of other nodes.
+    others: Others,
+    /// Whether this host is connected, for starts in a partition without a majority.
+    network_checks: NetworkChecks,
     vouching: Vouching,
     tickets: Tickets,
     /// Resources whose lease has expired while this node kept its place among services. They aren't reported as stopped yet.
@@ -169,10 +177,10 @@ impl Manager {
         let base = settings.base.unwrap_or_default();
         let stored = base.mark();
         let lengths = Lengths::new(timing, settings.exact_leases, nodes.names.len());
-        let lease_length = LeaseLength::new(lengths);
+        let terms = Terms::new(lengths);
         let shared = SharedState {
             base,
-            lease: lease_length.terms.limit,
+            lease: terms.stated.limit,
             ..SharedState::default()
         };
         let Nodelist {
@@ -203,8 +211,10 @@ impl Manager {
             }),
             calls: 0,
             retries: Retries::default(),
-            leases: Leases::new(names.keys().copied().collect(), timing, now),
-            lease_length,
+            leases: Leases::default(),
+            terms,
+            others: Others::new(names.keys().copied(), timing, now),
+            network_checks: NetworkChecks::default(),
             vouching: Vouching::new(votes),
             tickets: Tickets::new(settings.secret),
             suspended: BTreeSet::new(),
@@ -227,10 +237,10 @@ impl Manager {
             hosts,
             votes,
         } = nodes.into();
-        self.lease_length.lengths = Lengths::new(timing, settings.exact_leases, names.len());
+        self.terms.lengths = Lengths::new(timing, settings.exact_leases, names.len());
         self.vouching.reconfigure(votes);
         self.fencing.late = fencing::late(timing);
-        self.leases.reconfigure(names.keys().copied(), timing);
+        self.others.reconfigure(names.keys().copied(), timing);
         self.listed.hosts = hosts;
         self.listed.names = names;
     }
@@ -402,7 +412,7 @@ impl Manager {
                 renewal,
             } => self.on_renewed(&resource, until, renewal),
             Input::Revoked { attempt } => {
-                if let Some(node) = self.leases.on_revoked(now, attempt) {
+                if let Some(node) = self.others.on_revoked(now, attempt) {
                     self.event(Event::Revoked { node });
                 }
             }

@@ -1,11 +1,12 @@
 //! Properties that must hold in every run, one per file.
 //!
 //! [`safety`] checks any history at any time; [`settled`] checks what must be true once the faults are over, and
-//! [`healthy`] what must be true while they go on.
+//! [`healthy`] and [`failover`] what must be true while they go on.
 
 pub mod agreed_order;
 pub mod at_most_once;
 pub mod configuration;
+pub mod failover;
 pub mod groups;
 pub mod healthy;
 pub mod lives;

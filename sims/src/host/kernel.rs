@@ -117,10 +117,14 @@ impl Kernel {
     /// Moves the end of a lease.
     pub(crate) fn renew(&mut self, now: Instant, resource: &str, until: Instant) -> Renewal {
         if let Some(last) = self.starting.get_mut(resource).filter(|last| **last > now) {
+            if until <= now {
+                return Renewal::TooLate;
+            }
             *last = until;
             return Renewal::Renewed;
         }
-        if !self.holds(now, resource) || !self.started.contains_key(resource) {
+        // Only a start puts a resource on a lease.
+        if !self.holds(now, resource) || !matches!(self.started.get(resource), Some(Some(_))) {
             let is_revoked = self.revoked.is_some() && !self.held.contains_key(resource);
             return if is_revoked {
                 Renewal::Revoked

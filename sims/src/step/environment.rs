@@ -9,6 +9,19 @@ use ringwright_node::{Instant, NodeId};
 
 use crate::Rng;
 
+/// A kind of call that a resource manager makes to its machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Call {
+    /// An agent's action, or the adding or removing of an address.
+    Action,
+    /// The renewal of a lease.
+    Renewal,
+    /// A request to another machine to release its leases.
+    Revocation,
+    /// A write of the configuration to disk.
+    Store,
+}
+
 /// The environment in which resources run. It may be changed at any time.
 #[derive(Debug)]
 pub struct Environment {
@@ -16,6 +29,10 @@ pub struct Environment {
     pub job_time: RangeInclusive<Duration>,
     /// Additional time for an action: `start ClusterIP`, `monitor ClusterIP` for a probe, or `power reboot node3`.
     pub delays: BTreeMap<String, Duration>,
+    /// For each of these machines, the kind of call that blocks there. The calls go on, late, once the entry is removed.
+    pub blocked: BTreeMap<u32, Call>,
+    /// Machines that can tell that they have no carrier or receive nothing.
+    pub disconnected: BTreeSet<u32>,
     /// Actions that fail on every node: `stop web`.
     pub failing_actions: BTreeSet<String>,
     /// Actions in which the agent sets its node's attribute `changing` to a new value: `notify db`.
@@ -53,6 +70,8 @@ impl Default for Environment {
         Self {
             job_time: usual..=usual,
             delays: BTreeMap::new(),
+            blocked: BTreeMap::new(),
+            disconnected: BTreeSet::new(),
             failing_actions: BTreeSet::new(),
             attribute_actions: BTreeSet::new(),
             foreign_addresses: BTreeSet::new(),

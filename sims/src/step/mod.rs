@@ -32,7 +32,7 @@ use crate::host::{Arrival, Clock, Flight, FlightKind, Flights, Losses, Network, 
 use crate::script::{Script, Verb, group_name, phase_entered};
 use crate::settings::Settings;
 use crate::world::{Status, Unsupported, World};
-pub use environment::Environment;
+pub use environment::{Call, Environment};
 pub use executor::Executor;
 use host::{Host, HostAction};
 use idle::LastChange;

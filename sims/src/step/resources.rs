@@ -8,7 +8,7 @@ use ringwright_node::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::{Input, Instant, NodeId};
 
 use super::Step;
-use super::environment::{Environment, describe};
+use super::environment::{Call, Environment, describe};
 use super::executor::Executor;
 use crate::history::{Incarnation, RecordKind};
 use crate::host::Kernel;
@@ -52,6 +52,8 @@ pub(super) enum Work {
     /// An agent sets its node's attribute `changing` to a new value.
     SetAttribute,
     Renew(String, Instant),
+    /// The machine checks whether it is connected, again and again until it is.
+    AwaitNetwork(AttemptId),
     /// A node's request to a host to release its leases, repeated until this time.
     Revoke(AttemptId, NodeId, Ticket, Instant),
     Revoked(AttemptId),
@@ -65,6 +67,19 @@ pub(super) enum Work {
     Boot,
     /// The watchdog is fed, or resets its machine, whatever the state of the process.
     Watchdog,
+}
+
+impl Work {
+    /// Returns the kind of call that this work waits for.
+    fn call(&self) -> Option<Call> {
+        match self {
+            Self::Act(..) => Some(Call::Action),
+            Self::Renew(..) => Some(Call::Renewal),
+            Self::Revoke(..) => Some(Call::Revocation),
+            Self::Store(_) => Some(Call::Store),
+            _ => None,
+        }
+    }
 }
 
 impl Resources {
@@ -157,7 +172,13 @@ impl Step {
                 return;
             }
             Output::Event(event) => return self.record_event(id, RecordKind::Resource(event)),
-            Output::Cancel(_) => return,
+            Output::Cancel(attempt) => {
+                let awaits = |job: &Job| {
+                    job.of.node == id && matches!(job.work, Work::AwaitNetwork(it) if it == attempt)
+                };
+                return self.resources.jobs.retain(|_, job| !awaits(job));
+            }
+            Output::AwaitNetwork { attempt, .. } => Work::AwaitNetwork(attempt),
             Output::Act(action) => {
                 executor.begin(&action);
                 extra_time = self.resources.environment.extra_time(&action);
@@ -184,7 +205,12 @@ impl Step {
         let Some((_, job)) = self.resources.jobs.pop_first() else {
             return;
         };
-        if self.hosts[&job.of.node].paused && !matches!(job.work, Work::Watchdog) {
+        let blocked = self.resources.environment.blocked.get(&job.of.node.0);
+        if blocked.is_some_and(|call| job.work.call() == Some(*call)) {
+            self.resources.queued += 1;
+            let key = (self.now + REQUEST_INTERVAL, self.resources.queued);
+            self.resources.jobs.insert(key, job);
+        } else if self.hosts[&job.of.node].paused && !matches!(job.work, Work::Watchdog) {
             self.resources.deferred.push(job);
         } else {
             self.finish(job);
@@ -218,6 +244,7 @@ impl Step {
                 };
                 self.input(id, Input::Resource(answer));
             }
+            Work::AwaitNetwork(attempt) => self.await_network(id, attempt),
             Work::Revoke(attempt, node, ticket, until) => {
                 self.revoke(id, attempt, node, ticket, until);
             }
@@ -250,6 +277,14 @@ impl Step {
         };
         self.on_started(id, action, &outcome);
         let attempt = action.attempt;
+        self.input(id, Input::Resource(Answer::Done { attempt, outcome }));
+    }
+
+    fn await_network(&mut self, id: NodeId, attempt: AttemptId) {
+        if self.resources.environment.disconnected.contains(&id.0) {
+            return self.schedule_job(self.now + REQUEST_INTERVAL, id, Work::AwaitNetwork(attempt));
+        }
+        let outcome = Outcome::done(ExitCode::Ok);
         self.input(id, Input::Resource(Answer::Done { attempt, outcome }));
     }
 

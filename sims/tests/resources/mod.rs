@@ -4,6 +4,8 @@ mod backlog;
 mod changes;
 mod fence_requests;
 mod fencing;
+mod lasting;
+mod lease_options;
 mod leases;
 mod operations;
 mod owners;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ringwright_node::manager::{Change, ChangeError, Manager};
 use ringwright_node::{Instant, Node};
 use ringwright_sims::script::Link;
-use ringwright_sims::{Cluster, Rng, Step, World};
+use ringwright_sims::{Call, Cluster, Rng, Step, World};
 
 use super::totals::{Totals, lapses, starts};
 use super::troubles::{Trouble, Troubles};
@@ -121,6 +121,41 @@ impl Story {
             ));
             c.pass(self.rng.duration(Duration::from_millis(500)));
         }
+    }
+
+    /// Lets a kind of call block on one machine, or ends all blocking there.
+    fn block_calls(&mut self, c: &mut Cluster) {
+        let id = self.pick(c);
+        let call = *self
+            .rng
+            .pick(&[Call::Action, Call::Renewal, Call::Revocation, Call::Store]);
+        let blocked = &mut c.environment().blocked;
+        let blocks = blocked.remove(&id).is_none();
+        blocked.extend(blocks.then_some((id, call)));
+        self.log
+            .push(format!("{}: {call:?} blocks on {id}: {blocks}", c.now()));
+    }
+
+    /// Changes an option for leases; then lets the change get a little way.
+    fn change_option(&mut self, c: &mut Cluster) {
+        let (at, to) = (self.pick(c), self.pick(c));
+        let (name, value) = *self.rng.pick(&[
+            ("maintenance-mode", "true"),
+            ("maintenance-mode", "false"),
+            ("ringwright-lease", "20s"),
+            ("ringwright-lease", "true"),
+        ]);
+        let Change::Replace { text, base } = self.troubles.configuration(to, "Started") else {
+            unreachable!("the change replaces the whole configuration");
+        };
+        let set = "<cluster_property_set id=\"options\">";
+        let pair = format!("{set}<nvpair id=\"changed\" name=\"{name}\" value=\"{value}\"/>");
+        let text = text.replace(set, &pair).into();
+        c.request(at, Change::Replace { text, base });
+        self.log
+            .push(format!("{}: {name}={value} at {at}", c.now()));
+        let longest = *self.rng.pick(&[3, 300]);
+        c.pass(self.rng.duration(Duration::from_millis(longest)));
     }
 
     /// Causes a random event.
@@ -243,6 +278,12 @@ impl Story {
             if self.troubles.have(Trouble::ChangingMode) {
                 self.change_mode(c);
             }
+            if self.troubles.have(Trouble::BlockingCalls) && self.rng.chance(400) {
+                self.block_calls(c);
+            }
+            if self.troubles.have(Trouble::ChangingOptions) {
+                self.change_option(c);
+            }
             self.inject_event(c);
             let pause = 20 + self.rng.below(if is_slow { 9_000 } else { 5_000 });
             c.pass(Duration::from_millis(pause));
@@ -254,6 +295,7 @@ impl Story {
     fn end_faults(&mut self, c: &mut Cluster) {
         self.log.push(format!("{}: end of faults", c.now()));
         self.loss = 0;
+        c.environment().blocked.clear();
         self.restore_links(c);
         // If each renewal takes up to 0.4 s, about one lease a day expires without a fault.
         set_work(c, Duration::from_millis(100));

@@ -31,11 +31,15 @@ pub(super) enum Trouble {
     LateAnnouncements,
     /// Programs begin and cease to follow the membership, so that faults hit while leases change their length.
     ChangingMode,
+    /// Calls block on some machines for many seconds, and then go on.
+    BlockingCalls,
+    /// Maintenance begins and ends, and leases change their length, so that faults hit while holders follow these options.
+    ChangingOptions,
 }
 
 impl Trouble {
     /// Everything that a cluster has to cope with.
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::NoRestarts,
         Self::SlowStarts,
         Self::StrangersAddress,
@@ -43,6 +47,8 @@ impl Trouble {
         Self::UnknownClass,
         Self::NeverRunning,
         Self::ChangingMode,
+        Self::BlockingCalls,
+        Self::ChangingOptions,
     ];
 
     /// Resources that this trouble adds to the configuration.
@@ -66,9 +72,12 @@ type=\"Stateful\"><operations><op id=\"do\" name=\"monitor\" interval=\"3s\"/>\
                 "<primitive id=\"liar\" class=\"ocf\" provider=\"test\" type=\"NeverRunning\"><operations>\
 <op id=\"lm\" name=\"monitor\" interval=\"10s\"/></operations></primitive>"
             }
-            Self::NoRestarts | Self::SlowStarts | Self::LateAnnouncements | Self::ChangingMode => {
-                ""
-            }
+            Self::NoRestarts
+            | Self::SlowStarts
+            | Self::LateAnnouncements
+            | Self::ChangingMode
+            | Self::BlockingCalls
+            | Self::ChangingOptions => "",
         }
     }
 }

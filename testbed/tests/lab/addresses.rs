@@ -15,7 +15,7 @@ fn address(id: &str, ip: &str, target: &str) -> String {
     )
 }
 
-fn prefers(resource: &str, node: usize) -> String {
+pub(crate) fn prefers(resource: &str, node: usize) -> String {
     format!("<rsc_location id=\"{resource}-l\" rsc=\"{resource}\" node=\"n{node}\" score=\"50\"/>")
 }
 
@@ -155,7 +155,7 @@ fn an_address_starts_once_after_an_outage() {
     assert_eq!(starts, 2, "{log}");
 }
 
-/// A node in maintenance loses the others for longer than its lease. Its address returns there, as no other node may start it.
+/// A node in maintenance loses the others, and later its daemon is stopped. Its address stays, and gets a lease again afterwards.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn an_address_in_maintenance_survives_an_outage() {
@@ -168,18 +168,29 @@ fn an_address_in_maintenance_survives_an_outage() {
     until(&lab, 1, "placed", there);
     let maintenance = [("maintenance-mode", "true")];
     configure_at(&lab, 1, &maintenance, &ip, &prefers("ip", 1));
-    for _ in 0..2 {
-        lab.cut(2);
-        lab.until("the lease's end", || holders(&lab).is_empty().then_some(()));
-        lab.heal(2);
-        lab.until_ring(&[1, 2, 3]);
-        until(&lab, 1, "back", there);
-        assert_eq!(holders(&lab), [2]);
-    }
+    let is_permanent = || {
+        lab.ip(2, "-o address show to 192.168.56.99")
+            .contains("valid_lft forever")
+    };
+    lab.until("no lease", || is_permanent().then_some(()));
+    lab.cut(2);
+    lab.until_ring(&[1, 3]);
+    lab.heal(2);
+    lab.until_ring(&[1, 2, 3]);
+    lab.stop(2, "TERM");
+    assert!(is_permanent());
+    lab.start(2);
+    lab.until_ring(&[1, 2, 3]);
+    configure_at(&lab, 1, &[], &ip, &prefers("ip", 2));
+    lab.until("a lease", || (!is_permanent()).then_some(()));
+    assert_eq!(holders(&lab), [2]);
+    assert!(
+        !lab.log(2).contains("192.168.56.99 is on"),
+        "it was never added again"
+    );
 }
 
-/// Each renewal changes the kernel's packet filter, which takes as long for one address as for all. The lease is long enough
-/// for a machine on which other clusters are busy, too.
+/// The lease is long enough for a machine on which other clusters are busy, too.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn thirty_addresses_keep_their_leases() {

@@ -15,6 +15,7 @@ mod isolation;
 mod journal;
 mod knet;
 mod monitoring;
+mod neighbours;
 mod programs;
 mod promotion;
 mod quorum;

@@ -75,15 +75,19 @@ fn settings(config: &Config) -> String {
 fn detection(config: &Config) -> String {
     let timing = &config.totem.timing;
     let [fast, patient] = [timing, &timing.patient()].map(|it| it.pause_survived().as_secs_f32());
-    match (timing.patience(), timing.failure_detection()) {
+    // ufw drops all packets for about half a second while it reloads.
+    let firewall = "to keep addresses while a firewall reloads, as with `ufw reload`, set `failure_detection: patient`";
+    match (config.patience(), timing.failure_detection()) {
         (Some(cause), _) => format!(
             "ringwright is patient like corosync, as the file {cause}: a host may pause for {patient:.1} s"
         ),
         (None, FailureDetection::Fast) => {
-            format!("ringwright is fast, whatever runs on it: a host may pause for {fast:.1} s")
+            format!(
+                "ringwright is fast, whatever runs on it: a host may pause for {fast:.1} s\n  {firewall}"
+            )
         }
         (None, _) => format!(
-            "ringwright is fast: a host may pause for {fast:.1} s; with services, Pacemaker or a corosync node it is patient: {patient:.1} s"
+            "ringwright is fast: a host may pause for {fast:.1} s; with services, Pacemaker or a corosync node it is patient: {patient:.1} s\n  {firewall}"
         ),
     }
 }

@@ -2,27 +2,31 @@
 
 use std::io;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_node::resource::Lease;
 use tokio::time::Instant;
+use tracing::warn;
 
-use super::filter;
 use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome};
 use super::lifetime::FOREVER;
 use super::spec::AddressSpec;
-
-/// Longest time between two checks of an address; other programs may have changed the addresses next to it.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+use super::{filter, redirected};
 
 /// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease that grows by more needs a new one.
 pub(super) const LIFETIME_MARGIN: Duration = Duration::from_millis(500);
+
+/// While the guard runs, the time by which a new lifetime outlasts the lease, and the range in which a lifetime is left as it is. So a
+/// lifetime is renewed every 35 s.
+const GUARDED_MARGIN: Duration = Duration::from_secs(45);
+const GUARDED_MARGINS: Range<Duration> = Duration::from_secs(10)..Duration::from_secs(57);
 
 /// The precision with which the kernel ends address leases, even if the process that held them is gone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expiry {
     /// To some hundredths of a second: the packet filter silences an address whose lease has expired, and the address is removed
-    /// within the next seconds. Needs `nf_tables` with ARP support.
+    /// by the [guard](super::enable_guard), or without a guard within the next seconds. Needs `nf_tables` with ARP support, and Linux 5.3.
     Exact,
     /// By the lifetime of the address alone: whole seconds, rounded down, minus one second by which the kernel may be late.
     #[default]
@@ -66,24 +70,6 @@ impl Expiry {
         kernel::set(spec, place, valid, known).map(|()| SetOutcome::Done)
     }
 
-    /// Moves the end of a lease from `last` to `until`.
-    pub(super) fn renew(
-        self,
-        spec: &AddressSpec,
-        place: &Place,
-        last: Instant,
-        until: Instant,
-    ) -> io::Result<SetOutcome> {
-        if self == Self::Seconds {
-            return kernel::set_until(spec, place, until, Presence::Present);
-        }
-        if until < last {
-            // The lifetime first: the address would answer again if it outlasted its silence.
-            kernel::set(spec, place, lifetime(until), Presence::Present)?;
-        }
-        filter::renew(spec.ip, until)
-    }
-
     /// Returns true if another host may have taken over since this lease was given, because it has expired or was revoked.
     pub(super) fn may_be_taken_over(self, lease: Lease<Instant>) -> io::Result<bool> {
         Ok(lease.until <= Instant::now() || self == Self::Exact && filter::is_revoked(lease)?)
@@ -97,21 +83,38 @@ impl Expiry {
         }
     }
 
-    /// Removes the packet filter's entries for an address that is gone.
-    pub(super) fn forget(self, spec: &AddressSpec) -> io::Result<()> {
-        match self {
-            Self::Exact => filter::forget(spec.ip),
-            Self::Seconds => Ok(()),
+    /// Removes the packet filter's entries for an address that is gone. `place` is where it was, if it was added.
+    pub(super) fn forget(self, ip: IpAddr, place: Option<&Place>) -> io::Result<()> {
+        if self == Self::Seconds {
+            return Ok(());
         }
+        if let Some(Err(error)) = place.map(|place| redirected::silence(ip, &place.name)) {
+            warn!("ports that this host redirects for {ip} may still answer: nf_tables: {error}");
+        }
+        filter::forget(ip)
     }
 }
 
-/// Renews the lifetime of an address with an exact lease in the kernel. Returns when to call this again. The lifetime is short,
-/// so the address of a killed process doesn't linger.
-pub(super) fn prolong(spec: &AddressSpec, place: &Place, until: Instant) -> io::Result<Instant> {
-    let valid = lifetime(until);
+/// Gives an address with an exact lease a new lifetime, unless the lifetime that ends at `end` will do. Returns the lifetime's end.
+/// Without the guard a lifetime is short, so that the address of a killed process doesn't linger.
+pub(super) fn fit_lifetime(
+    spec: &AddressSpec,
+    place: &Place,
+    until: Instant,
+    end: Option<Instant>,
+    is_guarded: bool,
+) -> io::Result<Instant> {
+    let fits = |end: &Instant| GUARDED_MARGINS.contains(&end.saturating_duration_since(until));
+    if let Some(end) = end.filter(|end| is_guarded && fits(end)) {
+        return Ok(end);
+    }
+    let valid = lifetime(if is_guarded {
+        until + GUARDED_MARGIN
+    } else {
+        until
+    });
     kernel::set(spec, place, valid, Presence::Present)?;
-    Ok(Instant::now() + (Duration::from_secs(valid.into()) / 3).min(CHECK_INTERVAL))
+    Ok(Instant::now() + Duration::from_secs(valid.into()))
 }
 
 fn lifetime(until: Instant) -> u32 {
@@ -136,7 +139,12 @@ mod tests {
         for left in (0..5_000).step_by(50).map(Duration::from_millis) {
             let valid = Duration::from_secs(lifetime_after_lease(left).into());
             assert!(valid > left + KERNEL_SLACK / 4, "{left:?}");
-            assert!(valid + KERNEL_SLACK < left + LINGER, "{left:?}");
+            assert!(
+                GUARDED_MARGINS.contains(&(valid + GUARDED_MARGIN - left)),
+                "{left:?}"
+            );
         }
+        // A renewal may end the silence a little before its time.
+        assert!(GUARDED_MARGINS.end + KERNEL_SLACK * 2 < LINGER);
     }
 }

@@ -3,7 +3,8 @@
 //! The kernel counts address lifetimes in whole seconds and may be a second late. Its packet filter is exact. A leased address is
 //! in two sets of the table `ringwright`: in `leased` until the lease expires, and in `floating` for as long after that as the
 //! kernel may keep the address. An address that is in `floating` but not in `leased` neither receives nor sends anything: no ARP,
-//! no neighbour discovery, no packets. Both entries expire on their own, whatever happens to this process.
+//! no neighbour discovery, no packets, not even those that the host translates and forwards. Both entries expire on their own, whatever
+//! happens to this process. A packet renews them ([`super::renewal`]); a transaction only does so if that fails.
 //!
 //! Another host of the same cluster and network can also revoke a lease ([`super::revoke`]). Whatever happens to this process,
 //! the rules themselves answer two requests and add an entry to the set `revoked`. While that entry exists, every address in
@@ -15,6 +16,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -22,17 +24,20 @@ use ringwright_node::resource::Lease;
 use tokio::time::Instant;
 
 use super::kernel::SetOutcome;
+use super::renewal::{self, Timeouts};
 use super::revoke::Words;
 use super::rules::{self, ALL, FAMILIES, FLOATING, LEASED, MEMORY, RESTORED, REVOKED, TABLE};
-use crate::nftables::{Attribute, Batch, Family, Hook, MessageType, exists, remaining_time};
+use crate::nftables::{Attribute, Batch, Chain, Family, MessageType, exists, remaining_time};
+use crate::worker;
 
 /// Initial time allowed for a request; the kernel answers once all CPUs have seen the change.
 const REQUEST: Duration = Duration::from_millis(20);
+/// Time allowed for a packet to reach the rules.
+const PACKET: Duration = Duration::from_millis(5);
 /// Length of a kernel clock tick.
 const TICK: Duration = Duration::from_millis(10);
-/// Longest time for which the kernel may keep an address after its lease: one and a half seconds of lifetime, one second of
-/// delay, and a margin.
-pub(super) const LINGER: Duration = Duration::from_secs(4);
+/// Time for which an address stays silent after its lease: longer than the kernel may keep the address.
+pub(super) const LINGER: Duration = Duration::from_mins(1);
 
 /// The contents that the tables should have.
 struct Filter {
@@ -49,6 +54,7 @@ struct Granted {
     is_revoked: bool,
 }
 
+/// Locked during each transaction, and so for as long as another program keeps the packet filter busy.
 static FILTER: Mutex<Filter> = Mutex::new(Filter {
     words: None,
     leases: BTreeMap::new(),
@@ -57,6 +63,24 @@ static FILTER: Mutex<Filter> = Mutex::new(Filter {
 
 fn filter() -> MutexGuard<'static, Filter> {
     FILTER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// What renewals by packet share with transactions.
+struct Renewals {
+    /// The timeouts for which the tables have rules.
+    timeouts: Option<Timeouts>,
+    /// The ends of leases that packets have renewed since [`Filter`] last took note of them.
+    ends: BTreeMap<IpAddr, Instant>,
+}
+
+/// Never locked during a transaction.
+static RENEWALS: Mutex<Renewals> = Mutex::new(Renewals {
+    timeouts: None,
+    ends: BTreeMap::new(),
+});
+
+fn renewals() -> MutexGuard<'static, Renewals> {
+    RENEWALS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Creates the tables in advance, so that the first lease doesn't have to wait, and to find out whether the kernel supports them.
@@ -73,7 +97,25 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
         }
     }
     filter.check()?;
-    filter.write_rules()
+    filter.write_rules()?;
+    // Before Linux 5.3, an entry gets the timeout for listings in place of its own.
+    let nobody = IpAddr::from([0; 4]);
+    change(
+        nobody,
+        &[
+            &clean(LEASED)[..],
+            &[(MessageType::AddElement, LEASED, Some(LINGER))],
+        ]
+        .concat(),
+    )?;
+    let left = remaining_time(Family::Inet, &element(LEASED, nobody, None))?;
+    change(nobody, &clean(LEASED))?;
+    if left > Some(LINGER) {
+        return Err(io::Error::other(
+            "this kernel can't set when an entry expires",
+        ));
+    }
+    Ok(())
 }
 
 /// Replaces the ticket that revokes this host's leases. A revocation by the last one stays in force.
@@ -105,7 +147,53 @@ pub(super) fn is_revoked(lease: Lease<Instant>) -> io::Result<bool> {
     Ok(filter.has_revoked(lease))
 }
 
-/// Moves the end of a lease to `until`, if it is still valid.
+/// Extends a valid lease towards `until` without a transaction. Returns false if that has failed; [`renew`] then has to be called.
+pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
+    if !is_in_force()? {
+        return Ok(false);
+    }
+    // The lock keeps a packet for an earlier end from overtaking this one.
+    let mut renewals = renewals();
+    let until = renewals.ends.get(&ip).map_or(until, |end| until.max(*end));
+    let sent = Instant::now();
+    let left = until.saturating_duration_since(sent + PACKET + TICK);
+    let Some(timeout) = renewals.timeouts.and_then(|timeouts| timeouts.within(left)) else {
+        return Ok(false);
+    };
+    // The loopback interface may be down.
+    if renewal::send(ip, timeout).is_err() {
+        return Ok(false);
+    }
+    for &family in families(ip) {
+        let end =
+            remaining_time(family, &element(LEASED, ip, None))?.map(|left| Instant::now() + left);
+        // The packet may have been lost, or this process was stopped before it sent the packet.
+        if !end.is_some_and(|end| end + TICK * 2 >= sent + timeout && end + TICK <= until) {
+            return Ok(false);
+        }
+    }
+    renewals.ends.insert(ip, until);
+    if !renewals.timeouts.is_some_and(|timeouts| timeouts.fit(left)) {
+        // The lease has become longer than any timeout. Further packets keep it alive until the rules have been changed.
+        fit_timeouts_later(left);
+    }
+    Ok(true)
+}
+
+/// Makes another thread write rules for leases with this much time left, and then give each lease all of its time.
+fn fit_timeouts_later(left: Duration) {
+    static IS_QUEUED: AtomicBool = AtomicBool::new(false);
+    if IS_QUEUED.swap(true, Ordering::Relaxed) {
+        return;
+    }
+    worker::FILTER.post(move || {
+        // After an error, the next renewal asks again.
+        let _ = filter().fit_timeouts(left);
+        IS_QUEUED.store(false, Ordering::Relaxed);
+    });
+}
+
+/// Moves the end of a lease to `until` by a transaction, if the lease is still valid.
 pub(super) fn renew(ip: IpAddr, until: Instant) -> io::Result<SetOutcome> {
     let mut filter = filter();
     let mut renew = || {
@@ -124,8 +212,8 @@ pub(super) fn renew(ip: IpAddr, until: Instant) -> io::Result<SetOutcome> {
 
 /// Returns true if the address is present, but neither receives nor sends anything.
 pub(super) fn is_silent(ip: IpAddr) -> io::Result<bool> {
-    let mut filter = filter();
-    let is_blocked = filter.check()?;
+    // While all is well, this doesn't wait for another thread's transaction.
+    let is_blocked = !is_in_force()? && filter().check()?;
     let is_in = |sets| exists(Family::Inet, &element(sets, ip, None));
     Ok(is_in(FLOATING)? && (is_blocked || !is_in(LEASED)?))
 }
@@ -134,10 +222,38 @@ pub(super) fn is_silent(ip: IpAddr) -> io::Result<bool> {
 pub(super) fn forget(ip: IpAddr) -> io::Result<()> {
     let mut filter = filter();
     filter.leases.remove(&ip);
-    match change(ip, &[clean(LEASED), clean(FLOATING)].concat()) {
+    renewals().ends.remove(&ip);
+    let mut batch = Batch::new();
+    add_changes(&mut batch, ip, &[clean(LEASED), clean(FLOATING)].concat());
+    if filter.leases.is_empty() {
+        // The tables are then as they were before the first lease.
+        add_renewal_rules(&mut batch, None);
+        renewals().timeouts = None;
+    }
+    match batch.send() {
         Err(error) if is_missing(&error) => Ok(()),
         other => other,
     }
+}
+
+/// Returns true if the tables have a valid lease of the address, from whichever process.
+pub(super) fn is_leased(ip: IpAddr) -> io::Result<bool> {
+    Ok(is_in_force()? && exists(Family::Inet, &element(LEASED, ip, None))?)
+}
+
+/// Ends the silence of an address that another process has leased, and that is gone. Fails if the address has a new lease.
+pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
+    let mut batch = Batch::new();
+    for &family in families(ip) {
+        batch.add_new_element(family, &element(LEASED, ip, None));
+    }
+    add_changes(
+        &mut batch,
+        ip,
+        &[(MessageType::DeleteElement, LEASED, None)],
+    );
+    add_changes(&mut batch, ip, &clean(FLOATING));
+    batch.send()
 }
 
 impl Filter {
@@ -147,6 +263,11 @@ impl Filter {
 
     /// Takes note of a revocation, and repairs the tables. Returns true if a revocation silences every leased address.
     fn check(&mut self) -> io::Result<bool> {
+        for (ip, end) in std::mem::take(&mut renewals().ends) {
+            self.leases
+                .entry(ip)
+                .and_modify(|it| it.until = it.until.max(end));
+        }
         // In this order, so that an entry which came from a listing is never believed.
         let revoked = revoked_at(ALL)?;
         if !is_original()? {
@@ -154,6 +275,17 @@ impl Filter {
         }
         self.on_revoked(revoked);
         Ok(revoked.is_some())
+    }
+
+    /// Writes rules for leases with this much time left, and renews each lease by them.
+    fn fit_timeouts(&mut self, left: Duration) -> io::Result<()> {
+        let (mut batch, timeouts) = (Batch::new(), Timeouts::around(left));
+        add_renewal_rules(&mut batch, Some(timeouts));
+        batch.send()?;
+        renewals().timeouts = Some(timeouts);
+        let ends = renewals().ends.clone();
+        ends.into_iter()
+            .try_for_each(|(ip, end)| renew_by_packet(ip, end).map(drop))
     }
 
     fn on_revoked(&mut self, at: Option<Instant>) {
@@ -176,6 +308,7 @@ impl Filter {
         self.leases.retain(|_, it| it.until + LINGER > now + TICK);
         let is_valid = |it: &Granted| !it.is_revoked && it.until > now + REQUEST + TICK;
         let mut batch = Batch::new();
+        renewals().timeouts = None;
         for family in FAMILIES {
             add_table(&mut batch, family);
             // No request may be answered with a proof before all addresses are in the sets.
@@ -234,6 +367,11 @@ fn ends_by(ip: IpAddr, until: Instant) -> io::Result<bool> {
     Ok(left.is_some_and(|left| Instant::now() + left + TICK <= until))
 }
 
+/// Returns true if the tables are as ringwright has made them, and no revocation silences their addresses.
+fn is_in_force() -> io::Result<bool> {
+    Ok(revoked_at(ALL)?.is_none() && is_original()?)
+}
+
 /// Returns true if the tables are as ringwright has made them: neither deleted nor loaded from a listing.
 fn is_original() -> io::Result<bool> {
     for family in FAMILIES {
@@ -276,19 +414,33 @@ fn add_table(batch: &mut Batch, family: Family) {
         let marker = Attribute::element(TABLE, RESTORED, &ours, None);
         batch.add(family, MessageType::AddElement, &marker);
     }
+    batch.set_rules(
+        TABLE,
+        family,
+        Chain::Renewals,
+        rules::renewal_rules(family, &[], LINGER),
+    );
 }
 
 /// Replaces the rules of a table.
 fn add_rules(batch: &mut Batch, family: Family, words: Option<&Words>) {
-    for hook in [Hook::In, Hook::Out] {
-        let chain = Attribute::chain(TABLE, family, hook);
-        batch.add(family, MessageType::AddChain, &chain);
-        let all = Attribute::rules(TABLE, hook);
-        batch.add(family, MessageType::DeleteRule, &all);
+    let rules = rules::rules(family, words);
+    for chain in [Chain::In, Chain::Out] {
+        let own = rules.iter().filter(|(of, _)| *of == chain);
+        batch.set_rules(TABLE, family, chain, own.map(|(_, rule)| rule.clone()));
     }
-    for (hook, rule) in rules::rules(family, words) {
-        let rule = Attribute::rule(TABLE, hook, &rule);
-        batch.add(family, MessageType::AddRule, &rule);
+}
+
+/// Replaces the rules for renewals by packet.
+fn add_renewal_rules(batch: &mut Batch, timeouts: Option<Timeouts>) {
+    let timeouts = timeouts.map(Timeouts::all).unwrap_or_default();
+    for family in FAMILIES {
+        batch.set_rules(
+            TABLE,
+            family,
+            Chain::Renewals,
+            rules::renewal_rules(family, &timeouts, LINGER),
+        );
     }
 }
 
@@ -318,7 +470,16 @@ fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
         (MessageType::AddElement, LEASED, Some(left)),
         float(left + LINGER),
     ];
-    change(ip, &[&before[..], &after].concat())
+    let mut batch = Batch::new();
+    add_changes(&mut batch, ip, &[&before[..], &after].concat());
+    let known = renewals().timeouts.filter(|timeouts| timeouts.fit(left));
+    let timeouts = known.unwrap_or(Timeouts::around(left));
+    if known.is_none() {
+        add_renewal_rules(&mut batch, Some(timeouts));
+    }
+    batch.send()?;
+    renewals().timeouts = Some(timeouts);
+    Ok(())
 }
 
 /// Applies all changes atomically.
@@ -328,13 +489,16 @@ fn change(ip: IpAddr, changes: &[Change]) -> io::Result<()> {
     batch.send()
 }
 
-fn add_changes(batch: &mut Batch, ip: IpAddr, changes: &[Change]) {
-    // The families that see the address's packets and ARP requests for it.
-    let families: &[_] = match ip {
+/// Returns the families that see an address's packets, and ARP requests for it.
+fn families(ip: IpAddr) -> &'static [Family] {
+    match ip {
         IpAddr::V4(_) => &FAMILIES,
         IpAddr::V6(_) => &[Family::Inet],
-    };
-    for &family in families {
+    }
+}
+
+fn add_changes(batch: &mut Batch, ip: IpAddr, changes: &[Change]) {
+    for &family in families(ip) {
         for &(request, sets, time) in changes {
             batch.add(family, request, &element(sets, ip, time));
         }

@@ -1,8 +1,8 @@
 //! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. All calls block
 //! on the kernel.
 //!
-//! Whatever changes an address runs on one thread, in turn. Only [`Shared::extend`] runs beside it, and must not wait for rtnetlink,
-//! so the state is never locked during such a request.
+//! Whatever changes an address runs on one thread, in turn. Only [`Shared::extend`] runs beside it. The ring's thread reads the state,
+//! so the state is never locked during a call that may block.
 
 use std::io;
 use std::net::IpAddr;
@@ -17,18 +17,21 @@ use tracing::{info, warn};
 
 use super::announce::announce;
 use super::error::AddressError;
-use super::expiry::{Expiry, LIFETIME_MARGIN, prolong};
-use super::filter;
+use super::expiry::{Expiry, LIFETIME_MARGIN, fit_lifetime};
 use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome, blocking};
 use super::order::leads;
 use super::owner::RevokedHosts;
 use super::place::is_network_or_broadcast;
 use super::reclaim::Reclaim;
 use super::spec::AddressSpec;
+use super::{filter, guard};
 use crate::interfaces::{Address, Carrier};
 
 /// Time for which an address that was removed may fail to be put back, as while its interface is created anew.
 const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Longest time between two checks of an address; other programs may have changed the addresses next to it.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One floating address.
 #[derive(Debug)]
@@ -52,6 +55,12 @@ pub(super) struct State {
     pub(super) place: Option<Place>,
     /// The packet filter knows of `lease`.
     is_granted: bool,
+    /// The guard knows of `lease`.
+    is_guarded: bool,
+    /// When the address's lifetime ends, if it may be a long one.
+    lifetime_end: Option<Instant>,
+    /// Whether this host may be cut off without knowing, while another host still holds the address.
+    pub(super) doubt: Doubt,
     /// The start has succeeded. Before that, the kernel removes an IPv6 address if it finds a duplicate.
     pub(super) is_acquired: bool,
     /// When the address was first found missing.
@@ -62,15 +71,35 @@ pub(super) struct State {
     pub(super) tasks: Vec<AbortHandle>,
 }
 
+/// The reason to hold announcements back. A host that sends but doesn't receive would draw clients away from a healthy holder, so it
+/// announces only once until it has received a frame. The healthy holder then wins the clients back.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Doubt {
+    /// There is no reason.
+    #[default]
+    None,
+    /// The first announcement is still to come.
+    Unannounced,
+    /// The interface had received this many frames at the first announcement.
+    Since(Option<u64>),
+}
+
 impl State {
     pub(super) fn until(&self) -> Option<Instant> {
         self.lease.map(|lease| lease.until)
     }
 
-    fn set_until(&mut self, until: Instant) {
-        if let Some(lease) = &mut self.lease {
+    /// Moves the end of the lease of `ip`, also for the guard.
+    fn set_until(&mut self, ip: IpAddr, until: Instant) {
+        if let Some(lease) = self.lease.as_mut().filter(|_| !self.over) {
             lease.until = until;
+            self.tell_guard(ip);
         }
+    }
+
+    fn tell_guard(&mut self, ip: IpAddr) {
+        let lease = self.place.as_ref().zip(self.until());
+        self.is_guarded = self.is_guarded && guard::tell(ip, lease) && lease.is_some();
     }
 }
 
@@ -108,6 +137,7 @@ impl Shared {
         if !state.over {
             state.is_granted &= state.lease.is_some();
             state.lease = lease;
+            state.tell_guard(self.spec.ip);
         }
         !state.over
     }
@@ -142,9 +172,27 @@ impl Shared {
         let Some(place) = place.filter(|_| count > 0) else {
             return Ok(());
         };
+        let (again, link) = (shared.clone(), place.link);
+        if shared.lock().doubt != Doubt::None
+            && blocking(move || Ok(again.is_in_doubt(link)?)).await?
+        {
+            return Ok(());
+        }
         let (ip, interval) = (shared.spec.ip, shared.spec.announcements.interval);
         let wanted = || Self::may_announce(shared.clone());
         announce(ip, &place, count, interval, wanted).await
+    }
+
+    /// Returns true if an announcement has to be left out because of a [`Doubt`].
+    fn is_in_doubt(&self, link: u32) -> io::Result<bool> {
+        let received = kernel::frames_received(link)?;
+        let doubt = &mut self.lock().doubt;
+        match *doubt {
+            Doubt::Since(before) if before == received => return Ok(true),
+            Doubt::Unannounced => *doubt = Doubt::Since(received),
+            _ => *doubt = Doubt::None,
+        }
+        Ok(false)
     }
 
     /// Begins a series of announcements, which doesn't cut short the last one.
@@ -226,41 +274,66 @@ impl Shared {
         if known != Presence::Present {
             info!("{} is on {}", self.spec.ip, place.name);
         }
-        self.lock().place = Some(place);
+        let mut state = self.lock();
+        (state.place, state.lifetime_end) = (Some(place), None);
         Ok(())
     }
 
     /// Tells the packet filter about the lease, and returns its end.
     fn grant(&self) -> Result<Option<Instant>, AddressError> {
-        let mut state = self.lock();
-        if state.over || self.expiry.grant(self.spec.ip, state.lease)? != SetOutcome::Done {
+        let (over, lease) = {
+            let state = self.lock();
+            (state.over, state.lease)
+        };
+        if over || self.expiry.grant(self.spec.ip, lease)? != SetOutcome::Done {
             return Err(AddressError::TooLate);
         }
+        // If the lease was extended meanwhile, the packet filter hears of that with the next renewal.
+        let mut state = self.lock();
         state.is_granted = true;
         Ok(state.until())
     }
 
-    /// Extends a valid lease if that takes the packet filter at most. `None` leaves the answer to [`Self::renew`].
-    pub(super) fn extend(&self, until: Instant) -> io::Result<Option<Renewal>> {
-        let mut state = self.lock();
+    /// Extends a valid lease if that takes the packet filter at most. `renew` does so there, and returns true if it has succeeded.
+    /// `None` leaves the answer to another way of renewing.
+    pub(super) fn extend(
+        &self,
+        until: Instant,
+        renew: impl FnOnce(IpAddr, Instant) -> io::Result<bool>,
+    ) -> io::Result<Option<Renewal>> {
         let is_valid = |last: &Instant| Instant::now() < *last;
-        let Some(last) = state.until().filter(is_valid) else {
+        let (last, is_granted) = {
+            let state = self.lock();
+            let last = state
+                .until()
+                .filter(|last| is_valid(last) && !state.over && *last <= until);
+            (last, state.is_granted)
+        };
+        let Some(last) = last.filter(|_| self.expiry == Expiry::Exact) else {
             return Ok(None);
         };
-        if state.over || until < last || self.expiry == Expiry::Seconds {
+        // The process may have been stopped since the check, for longer than the last lease.
+        if is_granted && !renew(self.spec.ip, until)? || !is_valid(&last) {
             return Ok(None);
         }
-        if state.is_granted && filter::renew(self.spec.ip, until)? != SetOutcome::Done {
-            return Ok(None);
-        }
-        if until > last + LIFETIME_MARGIN {
+        let mut state = self.lock();
+        let was_guarded = state.is_guarded;
+        state.set_until(self.spec.ip, until);
+        if until > last + LIFETIME_MARGIN || was_guarded != state.is_guarded {
             self.lifetime_due.notify_one();
         }
-        // The process may have been stopped since the check, for longer than the last lease.
-        Ok(is_valid(&last).then(|| {
-            state.set_until(until);
-            Renewal::Renewed
-        }))
+        Ok(Some(Renewal::Renewed))
+    }
+
+    /// Renews the lifetime of an address with an exact lease that ends at `until`, if it needs that. Returns the lifetime's end.
+    fn fit_lifetime(&self, place: &Place, until: Instant) -> io::Result<Instant> {
+        let (end, is_guarded) = {
+            let state = self.lock();
+            (state.lifetime_end, state.is_guarded)
+        };
+        let end = fit_lifetime(&self.spec, place, until, end, is_guarded)?;
+        self.lock().lifetime_end = Some(end);
+        Ok(end)
     }
 
     /// Moves the end of the lease to `until`, earlier or later.
@@ -271,7 +344,8 @@ impl Shared {
         };
         let last = match last {
             _ if over => return Ok(Renewal::Lost),
-            None => return Ok(Renewal::Renewed),
+            // Only a start puts an address on a lease.
+            None => return Ok(Renewal::Lost),
             Some(last) if last <= Instant::now() => return self.release().map(|()| Renewal::Lost),
             Some(_) if until <= Instant::now() => return Ok(Renewal::TooLate),
             Some(last) => last,
@@ -285,7 +359,16 @@ impl Shared {
             state.place.clone().filter(|_| state.is_granted)
         };
         let set = match &place {
-            Some(place) => self.expiry.renew(&self.spec, place, last, until),
+            Some(place) if self.expiry == Expiry::Seconds => {
+                kernel::set_until(&self.spec, place, until, Presence::Present)
+            }
+            Some(place) => {
+                if until < last {
+                    // The lifetime first: the address would answer again if it outlasted its silence.
+                    self.fit_lifetime(place, until)?;
+                }
+                filter::renew(self.spec.ip, until)
+            }
             None => Ok(SetOutcome::Done),
         };
         if until < last {
@@ -295,7 +378,7 @@ impl Shared {
             // The process may have been stopped since the check, for longer than the last lease.
             _ if Instant::now() >= last => self.release().map(|()| Renewal::Lost),
             SetOutcome::Done => {
-                self.lock().set_until(until);
+                self.lock().set_until(self.spec.ip, until);
                 Ok(Renewal::Renewed)
             }
             SetOutcome::TooLate => Ok(Renewal::TooLate),
@@ -325,7 +408,24 @@ impl Shared {
         };
         // With long leases, the next renewal would be late to notice that the firewall was reloaded.
         self.expiry.is_over(self.spec.ip)?;
-        Ok(Some(prolong(&self.spec, &place, until)?.min(until)))
+        let started = guard::start(self.spec.ip, &place, until);
+        let until = {
+            let mut state = self.lock();
+            state.is_guarded = matches!(started, Ok(true));
+            // The lease may have been renewed or removed meanwhile.
+            state.tell_guard(self.spec.ip);
+            state.until()
+        };
+        let Some(until) = until else {
+            return Ok(None);
+        };
+        let left = self
+            .fit_lifetime(&place, until)?
+            .saturating_duration_since(Instant::now());
+        started.map_err(|error| io::Error::other(format!("its guard doesn't start: {error}")))?;
+        Ok(Some(
+            until.min(Instant::now() + CHECK_INTERVAL.min(left / 3)),
+        ))
     }
 
     /// Puts the address back if another program has removed it, and moves it behind the host's own addresses. Returns false if it
@@ -359,6 +459,7 @@ impl Shared {
     }
 
     fn add_again(&self, place: &Place) -> io::Result<bool> {
+        self.lock().lifetime_end = None;
         let until = self.lock().until();
         Ok(self.expiry.set(&self.spec, place, until, Presence::Free)? == SetOutcome::Done)
     }
@@ -409,12 +510,14 @@ impl Shared {
             state.tasks.drain(..).for_each(|task| task.abort());
             state.place.take()
         };
-        if let Some(place) = place
+        if let Some(place) = &place
             && kernel::remove(self.spec.ip, place.link, place.prefix_len)?
         {
             info!("{} is no longer on {}", self.spec.ip, place.name);
         }
-        self.expiry.forget(&self.spec)
+        // Only now: if the removal has failed, the guard tries again.
+        self.lock().tell_guard(self.spec.ip);
+        self.expiry.forget(self.spec.ip, place.as_ref())
     }
 }
 

@@ -27,13 +27,20 @@ pub(super) async fn keep(shared: Arc<Shared>) {
     let ip = shared.spec.ip;
     let removals = Removals::open();
     let removals = removals.inspect_err(|error| debug!("cannot watch {ip}: {error}"));
+    let mut last_error = String::new();
     loop {
         let again = shared.clone();
         let next = match ADDRESSES.run(move || again.maintain()).await {
-            Ok(Some(next)) => next,
+            Ok(Some(next)) => {
+                last_error.clear();
+                next
+            }
             Ok(None) => break,
             Err(error) => {
-                warn!("cannot maintain {ip}: {error}");
+                // A lasting error is logged once.
+                if std::mem::replace(&mut last_error, error.to_string()) != last_error {
+                    warn!("cannot maintain {ip}: {error}");
+                }
                 Instant::now() + RETRY_DELAY
             }
         };

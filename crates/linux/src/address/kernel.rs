@@ -2,14 +2,14 @@
 
 use std::fs;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
 use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL, NLM_F_REPLACE};
 use rtnetlink::packet_route::address::{
     AddressAttribute, AddressFlags, AddressMessage, AddressScope, CacheInfo,
 };
-use rtnetlink::packet_route::link::{LinkFlags, LinkMessage};
+use rtnetlink::packet_route::link::{LinkAttribute, LinkFlags, LinkMessage};
 use rtnetlink::packet_route::route::{
     RouteAddress, RouteAttribute, RouteHeader, RouteMessage, RouteScope, RouteType,
 };
@@ -18,13 +18,13 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::error::AddressError;
-use super::lifetime::{expires_in_time, seconds};
+use super::lifetime::{FOREVER, expires_in_time, seconds};
 use super::route::Route;
 use super::spec::AddressSpec;
 use crate::follow;
 pub(crate) use crate::follow::{all_addresses, interfaces};
 use crate::interfaces::Address;
-use crate::netlink::Netlink;
+use crate::netlink;
 use crate::worker::ADDRESSES;
 
 pub use crate::interfaces::PROTOCOL;
@@ -91,7 +91,7 @@ pub(crate) fn entries(ip: IpAddr) -> io::Result<Vec<Address>> {
 /// Reads the broadcast address that belongs to an address of this host.
 pub(crate) fn broadcast_of(ip: IpAddr) -> io::Result<Option<Ipv4Addr>> {
     let all = RouteNetlinkMessage::GetAddress(AddressMessage::default());
-    let found = Netlink::open()?.dump(all, |entry| match entry {
+    let found = netlink::dump(all, |entry| match entry {
         RouteNetlinkMessage::NewAddress(message)
             if follow::address(&message).is_some_and(|address| address.ip == ip) =>
         {
@@ -113,7 +113,7 @@ pub(crate) fn routes(ip: IpAddr) -> io::Result<Vec<Route>> {
     let mut message = RouteMessage::default();
     message.header.address_family = family(ip);
     let loopback = ip.is_ipv4() && ip.is_loopback();
-    Netlink::open()?.dump(
+    netlink::dump(
         RouteNetlinkMessage::GetRoute(message),
         |entry| match entry {
             RouteNetlinkMessage::NewRoute(message) => route(&message, ip, loopback),
@@ -159,13 +159,52 @@ fn plain(address: &RouteAddress) -> Option<IpAddr> {
     }
 }
 
+/// Reads the gateways of all routes, each with its interface.
+pub(crate) fn gateways() -> io::Result<Vec<(u32, IpAddr)>> {
+    netlink::dump(
+        RouteNetlinkMessage::GetRoute(RouteMessage::default()),
+        |entry| {
+            let RouteNetlinkMessage::NewRoute(message) = entry else {
+                return None;
+            };
+            let (mut link, mut gateway) = (None, None);
+            for attribute in &message.attributes {
+                match attribute {
+                    RouteAttribute::Gateway(address) => gateway = plain(address),
+                    RouteAttribute::Oif(index) => link = Some(*index),
+                    _ => {}
+                }
+            }
+            link.zip(gateway)
+        },
+    )
+}
+
+/// Reads how many frames an interface has received; `None` if it is gone.
+pub(crate) fn frames_received(link: u32) -> io::Result<Option<u64>> {
+    let counts = netlink::dump(
+        RouteNetlinkMessage::GetLink(LinkMessage::default()),
+        |entry| match entry {
+            RouteNetlinkMessage::NewLink(message) if message.header.index == link => message
+                .attributes
+                .iter()
+                .find_map(|attribute| match attribute {
+                    LinkAttribute::Stats64(counters) => Some(counters.rx_packets),
+                    _ => None,
+                }),
+            _ => None,
+        },
+    )?;
+    Ok(counts.first().copied())
+}
+
 /// Brings an interface up.
 pub(crate) fn set_up(link: u32) -> io::Result<()> {
     let mut message = LinkMessage::default();
     message.header.index = link;
     message.header.flags = LinkFlags::Up;
     message.header.change_mask = LinkFlags::Up;
-    Netlink::open()?.change(RouteNetlinkMessage::SetLink(message), 0)
+    netlink::change(RouteNetlinkMessage::SetLink(message), 0)
 }
 
 /// Keeps the other addresses of a network when its first one is removed; by default the kernel removes them too.
@@ -187,16 +226,49 @@ pub(crate) fn set(
     known: Presence,
 ) -> io::Result<()> {
     let message = |no_dad| RouteNetlinkMessage::NewAddress(message(spec, place, valid, no_dad));
-    let netlink = Netlink::open()?;
     if known != Presence::Present {
         let no_dad = spec.no_dad || known == Presence::Free;
-        netlink.change(message(no_dad), NLM_F_EXCL | NLM_F_CREATE)?;
+        netlink::change(message(no_dad), NLM_F_EXCL | NLM_F_CREATE)?;
     }
     // The flag only matters while the address is added. Clear it, so the address looks like one added by other tools.
     if known == Presence::Present || known == Presence::Free && spec.ip.is_ipv6() && !spec.no_dad {
-        netlink.change(message(spec.no_dad), NLM_F_REPLACE | NLM_F_CREATE)?;
+        netlink::change(message(spec.no_dad), NLM_F_REPLACE | NLM_F_CREATE)?;
+    }
+    if let Some(mut route) = own_route(spec.ip, place.link, place.prefix_len)
+        && valid != FOREVER
+        && !spec.no_prefix_route
+    {
+        route.attributes.push(RouteAttribute::Expires(valid));
+        netlink::change(
+            RouteNetlinkMessage::NewRoute(route),
+            NLM_F_REPLACE | NLM_F_CREATE,
+        )?;
     }
     Ok(())
+}
+
+/// Returns the route to the network of an IPv6 address that has a lifetime; `None` for other addresses.
+///
+/// All IPv6 addresses of a network share one route of the kernel, and the lifetime that was set last applies to it. So a leased address
+/// leaves that route alone, and has a route of its own, whose metric is higher than any usual one and differs between addresses.
+fn own_route(ip: IpAddr, link: u32, prefix_len: u8) -> Option<RouteMessage> {
+    let (IpAddr::V6(ip), ..128) = (ip, prefix_len) else {
+        return None;
+    };
+    let network = Ipv6Addr::from_bits(ip.to_bits() & !(u128::MAX >> prefix_len));
+    let [.., a, b, c] = ip.octets();
+    let mut route = RouteMessage::default();
+    route.header.address_family = AddressFamily::Inet6;
+    route.header.destination_prefix_length = prefix_len;
+    route.header.table = RouteHeader::RT_TABLE_MAIN;
+    route.header.protocol = PROTOCOL.into();
+    route.header.kind = RouteType::Unicast;
+    route.attributes = vec![
+        RouteAttribute::Destination(RouteAddress::Inet6(network)),
+        RouteAttribute::Oif(link),
+        RouteAttribute::Priority(u32::from_be_bytes([PROTOCOL, a, b, c])),
+    ];
+    Some(route)
 }
 
 /// Like [`set`], with a lifetime chosen so that the address is gone by `until`; see [`super::lifetime`].
@@ -241,7 +313,11 @@ fn message(spec: &AddressSpec, place: &Place, valid: u32, no_dad: bool) -> Addre
     }
     let mut flags = AddressFlags::empty();
     flags.set(AddressFlags::Nodad, no_dad && spec.ip.is_ipv6());
-    flags.set(AddressFlags::Noprefixroute, spec.no_prefix_route);
+    let has_own_route = spec.ip.is_ipv6() && valid != FOREVER;
+    flags.set(
+        AddressFlags::Noprefixroute,
+        spec.no_prefix_route || has_own_route,
+    );
     let mut lifetimes = CacheInfo::default();
     lifetimes.ifa_valid = valid;
     lifetimes.ifa_preferred = match spec.preferred {
@@ -270,7 +346,12 @@ pub(crate) fn remove(ip: IpAddr, link: u32, prefix_len: u8) -> io::Result<bool> 
     message.header.index = link;
     message.attributes = vec![AddressAttribute::Local(ip), AddressAttribute::Address(ip)];
     let message = RouteNetlinkMessage::DelAddress(message);
-    match Netlink::open()?.change(message, 0) {
+    let removed = netlink::change(message, 0);
+    if let Some(route) = own_route(ip, link, prefix_len) {
+        // An address without a lease has no such route, and a route that can't be removed expires.
+        let _ = netlink::change(RouteNetlinkMessage::DelRoute(route), 0);
+    }
+    match removed {
         Ok(()) => Ok(true),
         // The address or its interface is already gone.
         Err(error)

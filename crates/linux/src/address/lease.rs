@@ -11,14 +11,15 @@ use tracing::warn;
 use super::defend::defend;
 use super::error::AddressError;
 use super::expiry::Expiry;
-use super::held::{Shared, find};
+use super::filter;
+use super::held::{Doubt, Shared, find};
 use super::keep::keep;
-use super::kernel::{Place, Presence, blocking};
+use super::kernel::{Place, Presence, SetOutcome, blocking};
 use super::owner::{RevokedHosts, probe, probe_held};
 use super::reclaim::Reclaim;
 use super::spec::AddressSpec;
 use crate::follow;
-use crate::worker::{ADDRESSES, LEASES};
+use crate::worker::{ADDRESSES, FILTER, LEASES};
 
 /// A floating address that the kernel holds no longer than its lease allows.
 ///
@@ -55,6 +56,11 @@ impl AddressLease {
     /// or lost.
     pub(super) fn reopen(&self, lease: Option<Lease<Instant>>) -> bool {
         self.shared.reopen(lease)
+    }
+
+    /// Notes that this host may be cut off without knowing; see [`Doubt`].
+    pub(super) fn doubt_network(&self) {
+        self.shared.lock().doubt = Doubt::Unannounced;
     }
 
     /// The address and its options.
@@ -226,20 +232,27 @@ impl AddressLease {
     }
 
     /// Moves the end of the lease to `until`, later or earlier, counted from the last evidence of a live quorate ring. Even if the
-    /// call is delayed, the address is never held longer than that, and one whose lease has expired is never brought back.
+    /// call is delayed, the address is never held longer than that, and one whose lease has expired is never brought back. An address that
+    /// was acquired without a lease is reported as [`Renewal::Lost`], and stays.
     ///
     /// With [`Expiry::Seconds`] there is one exception, as the kernel has no request that means "only if it exists". A process
     /// that is stopped between reading the clock and the system call until the lease has expired adds the address when it
     /// resumes, and removes it immediately afterwards.
     pub async fn renew(&self, until: Instant) -> Renewal {
-        let shared = self.shared.clone();
-        let renewed =
-            if let Some(extended) = LEASES.run(move || shared.extend(until)).await.transpose() {
-                extended
-            } else {
-                let shared = self.shared.clone();
-                ADDRESSES.run(move || shared.renew(until)).await
-            };
+        // Each way is slower than the last, and may wait for more.
+        let renewed = async {
+            let [first, second, third] = [(); 3].map(|()| self.shared.clone());
+            let by_packet = move || first.extend(until, filter::renew_by_packet);
+            if let Ok(Some(renewal)) = LEASES.run(by_packet).await {
+                return Ok(renewal);
+            }
+            let renew = |ip, until| Ok(filter::renew(ip, until)? == SetOutcome::Done);
+            match FILTER.run(move || second.extend(until, renew)).await? {
+                Some(renewal) => Ok(renewal),
+                None => ADDRESSES.run(move || third.renew(until)).await,
+            }
+        };
+        let renewed = renewed.await;
         renewed.unwrap_or_else(|error| {
             warn!("cannot renew {}: {error}", self.shared.spec.ip);
             Renewal::Failed

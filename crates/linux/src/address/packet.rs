@@ -49,6 +49,20 @@ pub(crate) fn macs() -> io::Result<Vec<Mac>> {
     Ok(macs.collect())
 }
 
+/// Opens a socket that sends whole frames to this host itself, and never waits; needs `CAP_NET_RAW`.
+pub(crate) fn loopback_sender() -> io::Result<Socket> {
+    let mut links = getifaddrs()?.filter_map(|entry| entry.address?.as_link_addr().copied());
+    let loopback = links.find(|link| link.hatype() == nix::libc::ARPHRD_LOOPBACK);
+    sender(&loopback.ok_or(io::ErrorKind::NotFound)?)
+}
+
+fn sender(link: &LinkAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
+    socket.set_nonblocking(true)?;
+    bind(socket.as_raw_fd(), link)?;
+    Ok(socket)
+}
+
 /// Computes the Internet checksum of some bytes (RFC 1071).
 pub(crate) fn checksum(bytes: &[u8]) -> u16 {
     let (pairs, odd) = bytes.as_chunks::<2>();
@@ -99,10 +113,7 @@ pub(crate) struct PacketSocket {
 impl PacketSocket {
     /// Opens a socket that sends on an interface, and receives nothing; needs `CAP_NET_RAW`.
     pub(crate) fn sender(hardware: &Hardware) -> io::Result<Self> {
-        let socket = Socket::new(Domain::PACKET, Type::RAW, None)?;
-        socket.set_nonblocking(true)?;
-        bind(socket.as_raw_fd(), &hardware.address)?;
-        Self::new(socket)
+        Self::new(sender(&hardware.address)?)
     }
 
     fn new(socket: Socket) -> io::Result<Self> {

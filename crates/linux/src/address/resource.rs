@@ -2,6 +2,7 @@
 //! script for the same parameters wherever that makes sense (`docs/operating/resources.md` lists the exceptions).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use ringwright_node::NodeId;
@@ -10,6 +11,7 @@ use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 
 use super::arp::Mac;
+use super::connected;
 use super::error::AddressError;
 use super::expiry::Expiry;
 use super::held::remove_ours;
@@ -30,6 +32,8 @@ pub struct AddressExecutor {
     /// Hosts whose leases were revoked.
     revoked_hosts: RevokedHosts,
     nodes: Mutex<Nodes>,
+    /// The resources whose next start takes over from a node that may be alive.
+    contested: Mutex<BTreeSet<String>>,
 }
 
 /// The nodes that may claim addresses.
@@ -68,6 +72,10 @@ impl AddressExecutor {
         let before = std::mem::replace(&mut nodes.members, members.iter().copied().collect());
         let has_grown = !nodes.members.is_subset(&before);
         nodes.away.extend(before);
+        // The next ring's check of the network says whether a start is still contested.
+        if has_grown {
+            self.contested().clear();
+        }
         nodes.away.retain(|node| !members.contains(node));
         for lease in self.leases().values().filter(|_| has_grown) {
             if nodes.away.is_empty() {
@@ -103,6 +111,22 @@ impl AddressExecutor {
             Operation::MetaData => meta_data(),
             _ => Outcome::done(ExitCode::Unimplemented),
         }
+    }
+
+    /// Waits until this host is connected; see [`ringwright::Executor::await_network`]. `nodes` are the addresses of all nodes.
+    pub async fn await_network(&self, action: &Action, nodes: Vec<IpAddr>) {
+        let spec = AddressSpec::from_parameters(&action.parameters).ok();
+        let spec = spec.filter(|_| action.agent.is_address());
+        connected::wait(spec.as_ref(), &nodes).await;
+        if spec.is_some() {
+            self.contested().insert(action.resource.clone());
+        }
+    }
+
+    fn contested(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.contested
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Renews the lease of one resource; see [`ringwright::Executor::renew`].
@@ -155,6 +179,9 @@ impl AddressExecutor {
             }
             AddressLease::with_revoked_hosts(self.revoked_hosts.clone(), spec, allowed, self.expiry)
         };
+        if self.contested().contains(&action.resource) {
+            lease.doubt_network();
+        }
         let ip = lease.spec().ip;
         self.leases().insert(action.resource.clone(), lease.clone());
         match lease.acquire(Instant::now() + action.timeout).await {

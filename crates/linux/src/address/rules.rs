@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use super::revoke::{ECHO_CODE, Words};
-use crate::nftables::{Expression, Family, Header, Hook, Key};
+use crate::nftables::{Chain, Expression, Family, Header, Key};
 
 pub(super) const TABLE: &str = "ringwright";
 pub(super) const FAMILIES: [Family; 2] = [Family::Inet, Family::Arp];
@@ -36,6 +36,9 @@ pub(super) fn sets(family: Family) -> Vec<(&'static str, Key)> {
     sets
 }
 
+/// The padding of our [`markers`]. It changes with the sets and chains, so that the tables of another version are built anew.
+const LAYOUT: u8 = 2;
+
 /// Returns the elements of [`RESTORED`]: for each protocol that the table sees, as this process writes it and as `nft` does.
 ///
 /// The kernel pads the parts of a key to four bytes, with zeros when it looks a packet up. Our elements have other padding, so they
@@ -47,11 +50,11 @@ pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
     };
     protocols.iter().map(|protocol| {
         let [high, low] = protocol.to_be_bytes();
-        [1, 0].map(|padding| [high, low, 0, padding, high, low, 0, 0])
+        [LAYOUT, 0].map(|padding| [high, low, 0, padding, high, low, 0, 0])
     })
 }
 
-pub(super) type Rule<'a> = (Hook, Vec<Expression<'a>>);
+pub(super) type Rule<'a> = (Chain, Vec<Expression<'a>>);
 
 /// Returns the rules of a table, which obey the ticket with these words.
 pub(super) fn rules(family: Family, words: Option<&Words>) -> Vec<Rule<'_>> {
@@ -62,33 +65,119 @@ pub(super) fn rules(family: Family, words: Option<&Words>) -> Vec<Rule<'_>> {
     let (addresses, revoke) = match family {
         Family::Inet => (
             vec![
-                (Hook::In, field(&IPV4, 16, 4), 0),
-                (Hook::Out, field(&IPV4, 12, 4), 0),
-                (Hook::In, field(&IPV6, 24, 16), 1),
+                (Chain::In, field(&IPV4, 16, 4), 0),
+                (Chain::Out, field(&IPV4, 12, 4), 0),
+                (Chain::In, field(&IPV6, 24, 16), 1),
                 // This includes neighbour advertisements, which come from the address that they are about.
-                (Hook::Out, field(&IPV6, 8, 16), 1),
+                (Chain::Out, field(&IPV6, 8, 16), 1),
             ],
             words.map(revoke_by_echo),
         ),
         Family::Arp => (
             vec![
-                (Hook::In, field(&[], 24, 4), 0),
-                (Hook::Out, field(&[], 14, 4), 0),
+                (Chain::In, field(&[], 24, 4), 0),
+                (Chain::Out, field(&[], 14, 4), 0),
             ],
             words.map(revoke_by_probe),
         ),
     };
-    let silence = |(hook, found, version): (_, Vec<_>, _)| silence(hook, &found, version, words);
+    let silence = |(chain, found, version): (_, Vec<_>, _)| silence(chain, &found, version, words);
     let silence = addresses.into_iter().flat_map(silence);
-    silence.chain(revoke.into_iter().flatten()).collect()
+    let renewals = renewal_kinds(family).map(|(kind, ..)| {
+        let from_this_host = [Expression::InterfaceIndex, Expression::Is(&LOOPBACK)];
+        (
+            Chain::In,
+            [&from_this_host[..], &kind, &[Expression::Renewals]].concat(),
+        )
+    });
+    renewals
+        .chain(silence)
+        .chain(revoke.into_iter().flatten())
+        .collect()
 }
 
-const IPV4: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[2])];
-const IPV6: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[10])];
+/// The index of the loopback interface in each network namespace.
+const LOOPBACK: [u8; 4] = 1_u32.to_ne_bytes();
+
+/// Marks packets that renew a lease: the numbers for experiments among IP protocols (RFC 3692) and ARP operations (RFC 5494).
+pub(super) const RENEWAL_PROTOCOL: u8 = 253;
+pub(super) const RENEWAL_OPERATION: [u8; 2] = [0, 24];
+
+/// Returns, for each kind of packet that renews a lease in a table: what matches it, what loads its address, what loads its timeout, and
+/// the index of its sets.
+fn renewal_kinds(
+    family: Family,
+) -> impl Iterator<
+    Item = (
+        Vec<Expression<'static>>,
+        Expression<'static>,
+        Expression<'static>,
+        usize,
+    ),
+> {
+    use Expression::Is;
+    let field = |offset, len| load(Header::Network, offset, len);
+    let is_renewal = |offset| [field(offset, 1), Is(&[RENEWAL_PROTOCOL])];
+    let kinds = match family {
+        Family::Inet => vec![
+            (
+                [IPV4, is_renewal(9)].concat(),
+                field(12, 4),
+                field(20, 4),
+                0,
+            ),
+            (
+                [IPV6, is_renewal(6)].concat(),
+                field(8, 16),
+                field(40, 4),
+                1,
+            ),
+        ],
+        Family::Arp => vec![(
+            vec![field(6, 2), Is(&RENEWAL_OPERATION)],
+            field(14, 4),
+            field(24, 4),
+            0,
+        )],
+    };
+    kinds.into_iter()
+}
+
+/// Returns the rules that give a valid lease the timeout which a packet names, in milliseconds. A rule's timeout is a constant, so there
+/// is a rule for each of the `timeouts`. The address stays in `floating` for `linger` longer.
+pub(super) fn renewal_rules(
+    family: Family,
+    timeouts: &[[u8; 4]],
+    linger: Duration,
+) -> Vec<Vec<Expression<'_>>> {
+    use Expression::{Drop, In, Is, Put};
+    let mut rules = Vec::new();
+    for (kind, address, timeout, version) in renewal_kinds(family) {
+        let (leased, floating) = (LEASED[version], FLOATING[version]);
+        for named in timeouts {
+            let time = Duration::from_millis(u32::from_be_bytes(*named).into());
+            // An expired lease is never brought back.
+            let is_meant = [timeout, Is(named), address, In(leased)];
+            let renew = [
+                address,
+                Put(floating, time + linger),
+                address,
+                Put(leased, time),
+                Drop,
+            ];
+            rules.push([&kind[..], &is_meant, &renew].concat());
+        }
+    }
+    rules.push(vec![Drop]);
+    rules
+}
+
+pub(super) const IPV4: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[2])];
+pub(super) const IPV6: [Expression<'static>; 2] = [Expression::Version, Expression::Is(&[10])];
 /// Matches unless a listing was loaded.
 const ORIGINAL: [Expression<'static>; 2] = [Expression::Protocols, Expression::NotIn(RESTORED)];
 
-const fn load(of: Header, offset: u32, len: u32) -> Expression<'static> {
+pub(super) const fn load(of: Header, offset: u32, len: u32) -> Expression<'static> {
     Expression::Take { of, offset, len }
 }
 
@@ -98,7 +187,7 @@ const fn is_revoked(key: &[u8; 4]) -> [Expression<'_>; 2] {
 
 /// Drops packets from, to or about a floating address without a valid lease. The address is the value that `found` loads last.
 fn silence<'a>(
-    hook: Hook,
+    chain: Chain,
     found: &[Expression<'static>],
     version: usize,
     words: Option<&'a Words>,
@@ -110,7 +199,7 @@ fn silence<'a>(
     let proven = words.map(|words| is_revoked(&words.label).to_vec());
     let reasons = [lapsed, revoked].into_iter().chain(proven);
     let rule = |reason: Vec<_>| [found, &[In(FLOATING[version])], &reason, &[Drop]].concat();
-    reasons.map(|reason| (hook, rule(reason))).collect()
+    reasons.map(|reason| (chain, rule(reason))).collect()
 }
 
 /// Revokes all leases, and notes which ticket did it.
@@ -147,7 +236,7 @@ fn revoke_by_echo(words: &Words) -> Vec<Rule<'_>> {
         };
         rule.extend([Constant(part), write]);
     }
-    vec![(Hook::In, rule)]
+    vec![(Chain::In, rule)]
 }
 
 /// Matches a unicast ARP request without a sender address that has the ticket's word in the target MAC field, which has no meaning
@@ -175,5 +264,5 @@ fn revoke_by_probe(words: &Words) -> Vec<Rule<'_>> {
         &ORIGINAL,
         &[Constant(&words.probe_proof), write],
     ];
-    vec![(Hook::In, request.concat()), (Hook::Out, reply.concat())]
+    vec![(Chain::In, request.concat()), (Chain::Out, reply.concat())]
 }

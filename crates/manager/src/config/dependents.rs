@@ -5,7 +5,7 @@ use alloc::string::{String, ToString};
 use core::net::IpAddr;
 
 use ringwright_cib::options::LEASE;
-use ringwright_cib::primitive::{agent, meta, primitives};
+use ringwright_cib::primitive::{agent, meta, primitives, value};
 use ringwright_cib::value::parse_bool;
 use ringwright_cib::{Cib, Primitive};
 
@@ -39,7 +39,8 @@ impl AddressDependents {
             let Ok(agent) = agent(cib, primitive) else {
                 continue;
             };
-            let is_leased = meta(sets, LEASE).and_then(parse_bool);
+            let is_leased = meta(sets, LEASE).or_else(|| value(&cib.rsc_defaults, LEASE));
+            let is_leased = is_leased.and_then(parse_bool);
             if is_leased.unwrap_or_else(|| agent.is_address() && !found.has_source(cib, primitive))
             {
                 found.leased.insert(primitive.attrs.id().to_string());
@@ -48,11 +49,6 @@ impl AddressDependents {
             }
         }
         found
-    }
-
-    /// Returns true if hosts send from this address by default.
-    pub(crate) fn is_source(&self, ip: &str) -> bool {
-        parse_address(ip).is_some_and(|ip| self.sources.contains(&ip))
     }
 
     /// Returns true if hosts send from the address of this resource by default.
@@ -107,7 +103,7 @@ mod tests {
     fn default_source_addresses_are_found() {
         let source = "<primitive id=\"src\" class=\"ocf\" provider=\"heartbeat\" type=\"IPsrcaddr\"><instance_attributes id=\"c\">\
 <nvpair id=\"d\" name=\"ipaddress\" value=\"10.0.0.9\"/></instance_attributes></primitive>";
-        assert!(dependents(&format!("{IP}{source}"), "").is_source("10.0.0.9"));
-        assert!(!dependents(IP, "").is_source("10.0.0.9"));
+        assert!(dependents(&format!("{IP}{source}"), "").leased.is_empty());
+        assert!(dependents(IP, "").leased.contains("ip"));
     }
 }

@@ -1,24 +1,13 @@
 //! The intended state of resources, by their meta-attributes and the cluster's options.
 
-use ringwright_cib::options::LEASE;
-use ringwright_cib::primitive::meta;
-use ringwright_cib::value::parse_bool;
-use ringwright_cib::{NvSet, Primitive};
+use ringwright_cib::primitive::base_id;
 
 use super::options::has_leases;
 use super::stored_cib::StoredCib;
-use crate::resource::Agent;
 
-/// Returns true if a primitive stops by itself soon after its node has died: it is held on a lease.
-pub(crate) fn expires(
-    base: &StoredCib,
-    primitive: &Primitive,
-    agent: &Agent,
-    meta_sets: &[&[NvSet]],
-) -> bool {
-    let configured = meta(meta_sets, LEASE).and_then(parse_bool);
-    let is_source = || base.dependents().has_source(base.document(), primitive);
-    has_leases(base) && configured.unwrap_or_else(|| agent.is_address() && !is_source())
+/// Returns true if a resource stops by itself soon after its node has died: it is held on a lease, except in maintenance.
+pub(crate) fn expires(base: &StoredCib, resource: &str) -> bool {
+    has_leases(base) && base.dependents().leased.contains(base_id(resource))
 }
 
 /// Returns a resource's priority. A promoted instance counts slightly more, unless the priority is zero.

@@ -2,12 +2,10 @@
 
 use core::time::Duration;
 
-use ringwright_cib::options::LEASE;
 use ringwright_cib::primitive::has_device;
-use ringwright_cib::value::{Strictness, parse_bool, parse_duration};
+use ringwright_cib::value::{Strictness, parse_duration};
 
 use super::stored_cib::StoredCib;
-use crate::resource::Action;
 
 /// Parses a duration as the scheduler does.
 pub(crate) fn duration(text: &str) -> Option<Duration> {
@@ -17,15 +15,6 @@ pub(crate) fn duration(text: &str) -> Option<Duration> {
 /// Returns true if leases are enabled.
 pub(crate) fn has_leases(base: &StoredCib) -> bool {
     base.frequent().has_leases
-}
-
-/// Returns true if the action's resource is held on a lease, given that leases are enabled: it is an address, or its
-/// meta-attribute `ringwright-lease` says that its agent maintains a lease.
-pub(crate) fn is_leased(base: &StoredCib, action: &Action) -> bool {
-    let configured = action.meta.get(LEASE).and_then(|text| parse_bool(text));
-    let ip = action.parameters.get("ip");
-    let is_source = || ip.is_some_and(|ip| base.dependents().is_source(ip));
-    configured.unwrap_or_else(|| action.agent.is_address() && !is_source())
 }
 
 /// Returns the time after which watchdogs have fenced a lost node, if they do. They only can if a partition without quorum stops its services.

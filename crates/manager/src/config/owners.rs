@@ -71,10 +71,16 @@ fn value_errors<'a>(cib: &'a Cib, primitive: &'a Primitive) -> Vec<String> {
             let why = value_error(value, set.get("cidr_netmask"))?;
             Some(format!("{id}: {parameter}={value}: {why}"))
         });
-        // With lvs_support, this is intended: a load balancer's servers need it.
-        let is_hidden = set.get("nic") == Some("lo") && set.get("lvs_support").is_none();
-        let interface =
-            is_hidden.then(|| format!("{id}: nic=lo: other machines can't reach that interface"));
+        // On `lo`, the host would own every address of an IPv4 prefix, and a lease covers only one. With lvs_support, a load balancer's
+        // servers need that interface.
+        let is_on_loopback = set.get("nic") == Some("lo") && set.get("lvs_support").is_none();
+        let is_single = matches!(set.get("cidr_netmask"), Some("32" | "255.255.255.255"));
+        let is_ipv4 = value.and_then(parse_address).is_some_and(|ip| ip.is_ipv4());
+        let interface = (is_on_loopback && is_ipv4 && !is_single).then(|| {
+            format!(
+                "{id}: nic=lo needs cidr_netmask=32: the host would answer for the whole network"
+            )
+        });
         [address, interface].into_iter().flatten()
     });
     let found: BTreeSet<_> = values.collect();

@@ -245,11 +245,6 @@ impl StoredCib {
         &self.frequent
     }
 
-    /// Returns true if the cluster or any primitive is unmanaged.
-    pub(crate) fn has_unmanaged(&self) -> bool {
-        self.is_in_maintenance() || self.primitives.has_unmanaged()
-    }
-
     /// Returns a cluster option's configured value.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<&str> {

@@ -367,7 +367,7 @@ impl Manager {
                 fence.state = match fence.sequence.result() {
                     // The ring needs this long to notice that the node is gone.
                     Ok(()) if heard && !fence.restarted => {
-                        FenceState::Watching(now + self.lease_length.outage() * 2)
+                        FenceState::Watching(now + self.terms.outage() * 2)
                     }
                     Err(devices) if options::watchdog(&self.shared.base).is_some() => {
                         FenceState::Resetting(Resetting {

@@ -150,7 +150,7 @@ impl Manager {
 
     /// An agent has ended an action.
     pub(crate) fn note_service(&mut self, job: &Job, outcome: &Outcome) {
-        let Job { action, leased, .. } = job;
+        let action = &job.action;
         let has_ended = outcome.execution.op_status() == 0;
         let is_gone = match action.operation {
             Operation::Stop | Operation::MigrateTo => {
@@ -158,8 +158,9 @@ impl Manager {
             }
             _ => action.is_probe() && has_ended && outcome.code == ExitCode::NotRunning,
         };
-        let expires = *leased && self.hold_lease().is_some();
-        if is_gone {
+        let expires =
+            self.needs_lease(&action.resource) && !self.terms.unleased.contains(&action.resource);
+        if is_gone || action.lease.is_some() && outcome.runs() {
             self.watchdog.services.remove(&action.resource);
         } else if action.is_probe() && outcome.runs() && action.agent.starts_something() && !expires
         {
@@ -310,7 +311,7 @@ impl Manager {
         };
         if !self.hears(target) {
             wait.asked = None;
-            let reset = self.leases.silent_since(target) + wait_of(promise);
+            let reset = self.others.silent_since(target) + wait_of(promise);
             let evidence = self.leases.evidence_of(self.ring.id);
             if self.vouching.is_majority(&self.ring.members)
                 && evidence.is_some_and(|at| at >= reset)

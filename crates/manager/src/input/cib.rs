@@ -244,7 +244,7 @@ fn leased(base: &StoredCib) -> BTreeMap<String, Agent> {
             .ok()
             .filter(|agent| !agent.is_device())?;
         let free = meta(&meta_sets, "requires").is_none();
-        let is_leased = free && expires(base, primitive, &agent, &meta_sets);
+        let is_leased = free && expires(base, primitive.attrs.id());
         is_leased.then(|| (primitive.attrs.id().to_string(), agent))
     });
     leased.collect()

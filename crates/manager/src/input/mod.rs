@@ -1,5 +1,4 @@
 //! The scheduler's input. It decides as Pacemaker does, so whatever would harm a healthy node is removed first.
 
 pub(crate) mod cib;
-pub(crate) mod maintenance;
 pub(crate) mod unplugged;

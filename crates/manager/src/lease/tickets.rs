@@ -14,8 +14,9 @@ use crate::resource::Ticket;
 use crate::sync::message::Message;
 use crate::{Instant, Manager, NodeId};
 
-/// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules.
-const LIFETIME: Duration = Duration::from_secs(2);
+/// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules. Each new
+/// ticket changes those rules, which makes other programs on the host read them again.
+const LIFETIME: Duration = Duration::from_mins(1);
 
 /// This node's ticket, and those of the others.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -73,7 +74,8 @@ impl Manager {
     /// Gives this node a fresh ticket while it holds leases.
     pub(crate) fn replace_ticket(&mut self) {
         let is_due = match self.tickets.due {
-            Some(due) => due <= self.now,
+            // A host that no longer holds anything gets its rules back as they were.
+            Some(due) => due <= self.now || !self.leases.is_holding() && self.local.is_idle(),
             None => self.needs_ticket(),
         };
         if !is_due {

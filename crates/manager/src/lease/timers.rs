@@ -16,7 +16,7 @@ pub(crate) const GRAIN: Duration = Duration::from_millis(50);
 /// Number of renewals per lease.
 pub(crate) const RENEWALS: u32 = 16;
 
-/// Vouch requests per lease. A holder sends the first when half of a lease is over, then one after each eighth.
+/// The most vouch requests per lease: while the token is missing, a holder sends a request after each eighth of a lease.
 pub(crate) const VOUCH_REQUESTS: u32 = 8;
 
 /// What the limit leaves for a slow network, beyond the lease of a patient ring.

@@ -1,9 +1,10 @@
 //! Vouching keeps leases alive while the token is missing.
 //!
 //! A paused process stops the token for all members, and without tokens a holder has no evidence that its ring is alive. It
-//! then asks the other members directly. If members with more than half of all votes answer that they are still on its ring, no other
-//! ring was quorate when it asked. A member remembers which nodes it has vouched for, and reports this in every later membership: the
-//! wait for their leases then starts from that time. The proof is in `docs/internals/invariants.md`.
+//! then asks the other members directly; a holder with a brief lease does so all the time. If members with more than half of all votes
+//! answer that they are still on its ring, no other ring was quorate when it asked. A member remembers which nodes it has vouched for, and
+//! reports this in every later membership: the wait for their leases then starts from that time. The proof is in
+//! `docs/internals/invariants.md`.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -18,8 +19,9 @@ use crate::{Instant, Manager, NodeId, RingId, codec};
 
 /// Starts each datagram. No frame of corosync starts with it.
 const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
-/// No lease is longer, so older promises don't matter.
-const REMEMBERED: Duration = ringwright_cib::value::TIME_MAX;
+/// A holder asks for vouchers while at least this much of its lease is left. The lease then outlasts a round trip that suddenly takes
+/// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old for that.
+const RESERVE: Duration = Duration::from_millis(370);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Datagram {
@@ -68,7 +70,7 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
     })
 }
 
-/// A request, when it was sent, and the members that have answered it.
+/// A request, when it was sent, and the members that answered it first, up to a majority.
 #[derive(Debug, Serialize, Deserialize)]
 struct Request {
     number: u32,
@@ -87,8 +89,6 @@ pub(crate) struct Vouching {
     requests: VecDeque<Request>,
     /// The ring that this node had installed before the present one.
     pub(crate) previous: RingId,
-    /// When this node last vouched for each holder.
-    promises: BTreeMap<NodeId, Instant>,
     datagrams: VecDeque<(NodeId, Bytes)>,
 }
 
@@ -109,15 +109,6 @@ impl Vouching {
         !self.votes.is_empty() && !self.is_suspended
     }
 
-    /// This node's promises, with the time since each.
-    pub(crate) fn promises(&self, now: Instant) -> Vec<(NodeId, Duration)> {
-        let ages = self
-            .promises
-            .iter()
-            .map(|(node, at)| (*node, now.since(*at)));
-        ages.filter(|(_, age)| *age < REMEMBERED).collect()
-    }
-
     /// Returns true if these nodes have more than half of all votes, and that excludes another quorate ring.
     pub(crate) fn is_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
         let sum =
@@ -130,6 +121,9 @@ impl Vouching {
 impl Manager {
     /// Sets whether votequorum really needs a majority of the nodelist's votes. Members only vouch while it does. Default: yes.
     pub fn on_votes(&mut self, needs_majority: bool) {
+        if needs_majority && self.vouching.is_suspended {
+            self.others.distrust_earlier_majorities();
+        }
         self.vouching.is_suspended = !needs_majority;
     }
 
@@ -153,7 +147,7 @@ impl Manager {
         if datagram.is_answer {
             self.on_voucher(from, number);
         } else if self.vouching.is_possible() && !self.is_leaving() && !ring.has_given_up(from) {
-            self.vouching.promises.insert(from, now);
+            self.others.on_vouching(now, from);
             let answer = Datagram {
                 is_answer: true,
                 from: self.me,
@@ -174,12 +168,24 @@ impl Manager {
         let Some(index) = requests.position(|request| request.number == number) else {
             return;
         };
+        if self
+            .vouching
+            .is_majority(&self.vouching.requests[index].vouchers)
+        {
+            return;
+        }
         self.vouching.requests[index].vouchers.insert(node);
         let request = &self.vouching.requests[index];
         if self.vouching.is_majority(&request.vouchers) {
             self.leases.on_vouched(request.asked);
             self.renew();
         }
+    }
+
+    /// Returns when the token counts as missing: an idle ring's evidence may be half as old as a lease. From then on the lease is kept as
+    /// fresh as possible, because no member vouches from its next ring on.
+    fn token_overdue_at(&self, lease: Duration) -> Instant {
+        self.leases.token_evidence().unwrap_or_default() + lease / 2
     }
 
     /// Returns when this node has to ask the other members to vouch for it.
@@ -189,13 +195,8 @@ impl Manager {
         let last = self.leases.until(Duration::ZERO).filter(|_| asks)?;
         let asked = self.vouching.requests.back().map(|it| it.asked);
         let again = asked.unwrap_or_default() + lease / VOUCH_REQUESTS;
-        // An idle ring's evidence may be half as old as a lease. Once it is missing, the lease is kept as fresh as possible: no member
-        // vouches from its next ring on.
-        let first = if self.leases.is_vouched() {
-            last
-        } else {
-            last + lease / 2
-        };
+        let reserve = last + lease.saturating_sub(RESERVE);
+        let first = self.token_overdue_at(lease).min(reserve);
         Some(first.max(again)).filter(|at| *at < last + lease)
     }
 
@@ -205,6 +206,12 @@ impl Manager {
             return;
         }
         let (me, ring) = (self.me, self.ring.id);
+        // While all is well, it is enough to ask the majority that answered first last time.
+        let is_well = self.now < self.token_overdue_at(self.terms.in_force);
+        let last = self.vouching.requests.back().map(|last| &last.vouchers);
+        let enough = last.filter(|last| is_well && self.vouching.is_majority(*last));
+        let is_asked = |node: &NodeId| *node != me && enough.is_none_or(|it| it.contains(node));
+        let asked: Vec<_> = self.members().iter().copied().filter(is_asked).collect();
         let requests = &mut self.vouching.requests;
         let number = requests
             .back()
@@ -223,8 +230,7 @@ impl Manager {
             ring,
             number,
         };
-        let others = self.members().iter().filter(|node| **node != me);
-        let requests: Vec<_> = others.map(|node| (*node, request.encode())).collect();
+        let requests = asked.into_iter().map(|node| (node, request.encode()));
         self.vouching.datagrams.extend(requests);
     }
 }

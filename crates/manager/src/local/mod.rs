@@ -40,7 +40,7 @@ pub(crate) struct Job {
     pub(crate) action: Action,
     pub(crate) expected: u8,
     pub(crate) digests: BTreeMap<String, String>,
-    /// The resource is on a lease.
+    /// The resource is of a kind that is held on a lease, unless leases are off or it is in maintenance.
     pub(crate) leased: bool,
 }
 
@@ -497,6 +497,25 @@ impl Local {
     /// Returns true if any job hasn't started.
     pub(crate) fn waits(&self) -> bool {
         !self.waiting.is_empty()
+    }
+
+    /// Returns true if the start of a resource that may need a lease hasn't begun.
+    pub(crate) fn awaits_lease(&self) -> bool {
+        let starts = |job: &Job| {
+            matches!(
+                job.action.operation,
+                Operation::Start | Operation::MigrateFrom
+            )
+        };
+        self.waiting.iter().any(|job| job.leased && starts(job))
+    }
+
+    /// Returns true if any action on the resource is running or queued.
+    pub(crate) fn is_at_work_on(&self, resource: &str) -> bool {
+        let running = self.running.values().map(|running| &running.job);
+        running
+            .chain(&self.waiting)
+            .any(|job| job.action.resource == resource)
     }
 
     /// Returns true if no action is running or queued.

@@ -8,13 +8,15 @@ use core::time::Duration;
 use ringwright_cib::primitive::base_id;
 
 use super::{Ended, Job};
-use crate::input::maintenance::LEASE_EXPIRED;
 use crate::io::{Event, Output};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
 use crate::shared::history::History;
 use crate::shared::report::{Done, Report};
 use crate::sync::message::Message;
 use crate::{Instant, Manager};
+
+/// The reason in the history of a resource whose lease expired.
+const LEASE_EXPIRED: &str = "the lease expired";
 
 /// The failure count that bans a resource from a node.
 const FOR_GOOD: &str = "INFINITY";
@@ -24,7 +26,7 @@ impl Manager {
     pub(crate) fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
         // Expire leases first: a resource that is then found stopped hasn't failed.
         self.on_lapsed();
-        if self.on_fence_answer(attempt, &outcome) {
+        if self.on_fence_answer(attempt, &outcome) || self.on_network_checked(attempt) {
             return;
         }
         if let Some(ended) = self.local.done(self.now, attempt, outcome) {
@@ -132,17 +134,29 @@ impl Manager {
         let resource = &job.action.resource;
         let runs = outcome.runs();
         match job.action.operation {
-            Operation::Start | Operation::MigrateFrom if job.leased && runs => {
-                if let Some(lease) = job.action.lease {
+            Operation::Start | Operation::MigrateFrom => match job.action.lease {
+                Some(lease) if runs => {
                     self.leases.hold(resource, Some(lease.until));
+                    self.terms.unleased.remove(resource);
+                }
+                // A start without a lease has replaced any earlier lease.
+                None if runs => self.leases.on_gone(resource),
+                _ => self.leases.release(resource),
+            },
+            // A monitor changes nothing about how the resource is held.
+            Operation::Monitor
+                if runs
+                    && (self.leases.is_held(resource)
+                        || self.terms.unleased.contains(resource)) => {}
+            // Found here, started by an earlier process of this node or from outside the cluster.
+            Operation::Monitor if runs && self.needs_lease(resource) => {
+                self.leases.hold(resource, None)
+            }
+            Operation::Monitor if runs => {
+                if job.action.agent.is_address() || job.leased {
+                    self.terms.unleased.insert(resource.clone());
                 }
             }
-            Operation::Start | Operation::MigrateFrom => self.leases.release(resource),
-            Operation::Monitor if job.leased && runs && self.hold_lease().is_some() => {
-                // Found here, started by an earlier process of this node or from outside the cluster.
-                self.leases.hold(resource, None);
-            }
-            Operation::Monitor if runs => {}
             Operation::Monitor | Operation::Stop | Operation::MigrateTo => {
                 let gone = match job.action.operation {
                     Operation::Monitor => ExitCode::NotRunning,
@@ -150,6 +164,7 @@ impl Manager {
                 };
                 if outcome.execution == Execution::Done && outcome.code == gone {
                     self.leases.on_gone(resource);
+                    self.terms.unleased.remove(resource);
                 } else {
                     self.leases.release(resource);
                 }
@@ -196,7 +211,7 @@ impl Manager {
         }
         match renewal {
             Renewal::Renewed => {}
-            Renewal::Lost if self.leases.is_found(resource) => self.restart_on_lease(resource),
+            Renewal::Lost if self.leases.is_found(resource) => self.start_in_place(resource),
             Renewal::Lost => self.on_taken_away(resource),
             Renewal::Revoked => self.lapse(resource, "another node revoked this host's leases"),
             Renewal::TooLate | Renewal::Failed => self.event(Event::NotRenewed {
@@ -233,7 +248,7 @@ impl Manager {
             // They stay suspended until the start begins, as a new transition drops waiting jobs.
             for resource in self.suspended.clone() {
                 self.local.drop_unplanned(&resource);
-                self.restart_on_lease(&resource);
+                self.start_in_place(&resource);
             }
             self.begin_local();
         }
@@ -253,10 +268,10 @@ impl Manager {
         history.may_hold().then_some(history)
     }
 
-    /// Puts a resource that an earlier process left here on a lease, by starting it again. This start isn't planned, so it
-    /// only happens while all members know that the resource is here. If it was forgotten or found stopped, another node may be
+    /// Starts a resource that is here again, so that it gets a lease from this process, or loses its lease. This start isn't planned, so
+    /// it only happens while all members know that the resource is here. If it was forgotten or found stopped, another node may be
     /// its next holder.
-    fn restart_on_lease(&mut self, resource: &str) {
+    pub(crate) fn start_in_place(&mut self, resource: &str) {
         self.leases.release(resource);
         let Some(history) = self.held(resource) else {
             return;
@@ -286,7 +301,10 @@ impl Manager {
         let dropped = self.local.drop_waiting();
         for job in dropped.iter().filter(|job| job.step.is_none()) {
             let resource = &job.action.resource;
-            if job.action.operation == Operation::Start && !self.suspended.contains(resource) {
+            // A start that only adds a lease to what runs without one is queued again anyway.
+            let is_due_again = self.suspended.contains(resource)
+                || self.terms.unleased.contains(resource) && self.needs_lease(resource);
+            if job.action.operation == Operation::Start && !is_due_again {
                 self.leases.hold(resource, None);
             }
         }
@@ -330,26 +348,12 @@ impl Manager {
     }
 
     pub(crate) fn renew(&mut self) {
-        let Some(lease) = self.hold_lease() else {
-            self.give_up_suspended();
-            return self.restart_without_lease();
-        };
+        self.follow_lease_options();
+        let lease = self.terms.in_force;
         self.resume_suspended(lease);
         for (resource, until) in self.leases.renewals(self.now, lease) {
             self.outputs.push_back(Output::Renew { resource, until });
         }
-    }
-
-    /// Leases were turned off: restarts resources without one before their last lease expires.
-    fn restart_without_lease(&mut self) {
-        let held: Vec<_> = self.leases.held().map(|(id, _)| id.to_string()).collect();
-        if held.is_empty() {
-            return;
-        }
-        for resource in held {
-            self.restart_on_lease(&resource);
-        }
-        self.begin_local();
     }
 
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.

@@ -176,6 +176,7 @@ impl Manager {
         match change {
             Change::Replace { .. } => {
                 self.own.forget_missing_agents(&self.shared.base);
+                self.note_new_leases();
                 self.event(Event::Configured(self.shared.base.version()));
             }
             Change::Cleanup { resource, node } => {

@@ -23,7 +23,7 @@ use super::graph::{Graph, Step, Work};
 use crate::NodeId;
 use crate::config::options;
 use crate::input::cib::{SOURCE, placement_input};
-use crate::input::{maintenance, unplugged};
+use crate::input::unplugged;
 use crate::resource::{Action, Agent, AttemptId, FenceOperation, Operation};
 use crate::shared::history::DIGEST;
 use crate::shared::status::Presence;
@@ -44,7 +44,6 @@ pub(crate) fn plan(situation: &Situation<'_>) -> Result<Planned, String> {
     let whole = shared.cib(situation.quorate, Some(situation.dc));
     let unrunnable = refusals::unrunnable(&shared.base);
     let mut cib = placement_input(shared, whole, situation.heard, &unrunnable);
-    maintenance::resume(shared, &mut cib);
     ban_unfit_members(situation, &mut cib);
     let asked = Options {
         now: i64::try_from(shared.now).ok(),
@@ -194,7 +193,10 @@ impl Planner<'_> {
             _ if self.unrunnable.contains_key(base_id(&resource())) => return Verdict::Skip,
             task => match (&step.agent, &step.instructions) {
                 (Some(agent), Some(order)) => {
-                    match agent_work(step, node, &resource(), task, agent, order) {
+                    let work = agent_work(step, node, &resource(), task, agent, order);
+                    let kept = (task == "start")
+                        .then(|| self.situation.shared.why_kept_elsewhere(&resource()));
+                    match kept.flatten().map_or(work, Err) {
                         Ok(work) => self.with_time(work),
                         Err(why) => {
                             self.planned.impossible.insert(why);

@@ -26,7 +26,7 @@ pub(crate) struct Planning {
     /// Cleanups that wait for the end of a transition with a start.
     pub(super) postponed: Vec<Change>,
     /// Resources that wait for a lease, and overdue steps, that were already reported.
-    pub(super) reported_waits: BTreeSet<String>,
+    pub(crate) reported_waits: BTreeSet<String>,
     pub(super) reported_overdue: BTreeSet<(u32, u32)>,
 }
 

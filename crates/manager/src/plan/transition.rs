@@ -1,29 +1,24 @@
 //! Plans after each change, runs this node's steps, and processes the reports of all members.
 
-use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
+use alloc::collections::BTreeSet;
+use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use ringwright_cib::primitive::base_id;
+
 use super::{Planned, plan};
-use crate::config::options;
-use crate::fencing::{self, FenceReport, NotFenced};
+use crate::fencing::{FenceReport, NotFenced};
 use crate::graph::{Limits, Step, Transition, Work};
 use crate::io::{AbandonReason, Event, Output};
-use crate::lease::{OtherLeases, wait_of};
+use crate::lease::wait_of;
 use crate::local::delay::delay;
 use crate::local::pause::PAUSE_MAX;
-use crate::local::{ExecutorRequest, GRACE, Gate, Job};
-use crate::resource::{Lease, Operation};
-use crate::shared::history::DIGEST;
+use crate::local::{ExecutorRequest, GRACE, Job};
+use crate::resource::Operation;
 use crate::shared::report::Report;
-use crate::shared::status::Presence;
 use crate::sync::message::Message;
-use crate::sync::storing::LeaseOption;
-use crate::{Instant, Manager, NodeId, Situation};
-
-/// A resource, the end of its wait, and the nodes whose leases it waits for.
-type Wait = (String, Instant, BTreeSet<NodeId>);
+use crate::{Manager, NodeId, Situation};
 
 /// Maximum number of consecutive plans that end at once, before a pause. Two are normal: one clears old failures.
 const PLANS_MAX: u32 = 10;
@@ -54,7 +49,7 @@ impl Manager {
                 self.resend_changes();
             }
             Message::Change { id, change } => self.on_change(from, id, &change),
-            Message::Lease(terms) => self.raise_lease_limit(terms.limit),
+            Message::Lease(terms) => self.shared.on_terms(from, &terms),
             Message::Stored { term, version } => {
                 if let Some(view) = &mut self.view {
                     view.stored.insert(from, (term, version));
@@ -113,48 +108,6 @@ impl Manager {
                 step: Some(step),
                 ..Report::default()
             }));
-        }
-    }
-
-    /// The lease that this node may hold. After a change of the option, the shorter one applies until all members have stored
-    /// the change.
-    #[must_use]
-    pub fn hold_lease(&self) -> Option<Duration> {
-        let own = |of: LeaseOption| match of.lease {
-            Some(_) if of.is_default => Some(self.lease_length.in_force),
-            lease => lease,
-        };
-        let now = self.lease_option();
-        let before = own(self.storage.lease_before.unwrap_or(now));
-        match (before, own(now)) {
-            (Some(before), Some(now)) => Some(before.min(now)),
-            (before, now) => before.or(now),
-        }
-    }
-
-    /// The lease that other nodes may hold. After a change of the option, the longer one applies until all members have stored the
-    /// change.
-    fn others_lease(&self) -> Option<Duration> {
-        let now = self.lease();
-        now.max(self.storage.lease_before.map_or(now, |former| former.lease))
-    }
-
-    /// Returns true if other nodes hold their default leases.
-    fn is_default_lease(&self) -> bool {
-        let now = self.lease_option();
-        now.is_default
-            && self
-                .storage
-                .lease_before
-                .is_none_or(|former| former.is_default)
-    }
-
-    pub(crate) fn lease_option(&self) -> LeaseOption {
-        let base = &self.shared.base;
-        LeaseOption {
-            lease: self.lease(),
-            is_default: options::has_leases(base)
-                && crate::lease::option::configured_lease(base).is_none(),
         }
     }
 
@@ -237,6 +190,7 @@ impl Manager {
         while self.advance() {}
         self.begin_local();
         self.renew();
+        self.state_terms();
         self.update_watchdog();
         self.replace_ticket();
         self.try_again();
@@ -363,6 +317,7 @@ impl Manager {
         self.shared.transition = self.shared.transition.wrapping_add(1);
         let transition = self.shared.transition;
         let steps = graph.steps.len();
+        self.expect_leases(&graph);
         self.planning.transition = Some(Transition::new(transition, graph, limits));
         self.event(Event::Planned { transition, steps });
     }
@@ -417,7 +372,8 @@ impl Manager {
                     self.shared.offer_to_successor(*node, &action.resource);
                 }
                 if *node == self.me {
-                    let leased = options::is_leased(&self.shared.base, action);
+                    let leased = &self.shared.base.dependents().leased;
+                    let leased = leased.contains(base_id(&action.resource));
                     let job = Job {
                         step: Some((number, step.id)),
                         action: self.local.with_started_agent(action),
@@ -514,135 +470,6 @@ impl Manager {
         }
     }
 
-    pub(crate) fn begin_local(&mut self) {
-        let mut local = core::mem::take(&mut self.local);
-        let (mut waits, mut over) = (Vec::new(), Vec::new());
-        let begun = local.begin(self.now, |job| self.gate(job, &mut waits, &mut over));
-        self.local = local;
-        for it in &begun {
-            let ExecutorRequest::Act(action) = it else {
-                continue;
-            };
-            self.planning.reported_waits.remove(&action.resource);
-            self.guard_service(action);
-            if let Some(lease) = action.lease {
-                self.suspended.remove(&action.resource);
-                self.leases.begin(&action.resource, lease.until);
-            }
-        }
-        if !begun.is_empty() {
-            // The executor hears of a service before its agent runs.
-            self.update_watchdog();
-        }
-        let answered = begun.iter().filter_map(|it| match it {
-            ExecutorRequest::Act(action) => Some((action.attempt, fencing::answer(action)?)),
-            ExecutorRequest::Cancel(_) | ExecutorRequest::Drop(_) => None,
-        });
-        let answered: BTreeMap<_, _> = answered.collect();
-        let asked = begun
-            .into_iter()
-            .filter(|it| !matches!(it, ExecutorRequest::Act(action) if answered.contains_key(&action.attempt)));
-        self.emit(asked.collect());
-        for (attempt, outcome) in answered {
-            self.on_done(attempt, outcome);
-        }
-        for (resource, until, holders) in waits {
-            self.revoke(&holders, until);
-            if self.planning.reported_waits.insert(resource.clone()) {
-                self.event(Event::Waits {
-                    resource,
-                    until,
-                    holders,
-                });
-            }
-        }
-        let before = self.planning.reported_waits.len();
-        self.planning
-            .reported_waits
-            .retain(|resource| !over.contains(resource));
-        if self.planning.reported_waits.len() < before {
-            // An idle ring holds its token, which would delay the proof that the ring is alive. A message releases it.
-            self.send(&Message::Report(Report::default()));
-        }
-    }
-
-    /// Asks the hosts of absent nodes to release their leases before they expire: those in `holders`, or all if it is empty.
-    fn revoke(&mut self, holders: &BTreeSet<NodeId>, until: Instant) {
-        for node in self.leases.not_yet_revoked(holders) {
-            let Some(ticket) = self.tickets.of(node) else {
-                continue;
-            };
-            let attempt = self.local.next_attempt();
-            self.leases.revoke(node, attempt);
-            self.outputs.push_back(Output::Revoke {
-                attempt,
-                node,
-                ticket,
-                until,
-            });
-        }
-    }
-
-    /// Decides whether a job may start: other nodes' leases must have expired, and this node's ring must have been alive since. If
-    /// only the latter is missing, the resource is added to `over`.
-    fn gate(&self, job: &Job, waits: &mut Vec<Wait>, over: &mut Vec<String>) -> Gate {
-        let resource = &job.action.resource;
-        let acquires = matches!(
-            job.action.operation,
-            Operation::Start | Operation::MigrateFrom
-        );
-        let Some(lease) = self.hold_lease().filter(|_| acquires && job.leased) else {
-            // The plan takes a node without a manager for one that runs nothing.
-            let may_double = acquires || job.action.operation == Operation::Promote;
-            if may_double && (self.ring.newcomers.are_awaited() || !self.may_start_service(job)) {
-                return Gate::Shut;
-            }
-            return Gate::Open { lease: None };
-        };
-        // The plan treats a member that is to be fenced as stopped, but it holds its resources until it is off.
-        let is_alone = !job.action.meta.contains_key("clone-max");
-        let starts = job.action.operation == Operation::Start;
-        let is_taken = starts && is_alone && self.shared.is_held_elsewhere(self.me, resource);
-        if is_taken || job.step.is_none() && !self.may_start_in_place(resource) {
-            return Gate::Shut;
-        }
-        let holders = self.shared.possible_holders.holders(resource);
-        let others = OtherLeases {
-            lease: self.others_lease().unwrap_or(lease),
-            is_default: self.is_default_lease(),
-        };
-        // Fenced nodes hold nothing either.
-        let nodes = self.shared.nodes.iter();
-        let fenced = nodes.filter(|(_, status)| status.presence == Presence::Fenced);
-        let fenced = fenced.map(|(node, _)| *node);
-        let certain: Vec<_> = self.members().iter().copied().chain(fenced).collect();
-        let free = self.leases.free_at(holders.as_ref(), &certain, others);
-        if let Some(free) = free.filter(|free| *free > self.now) {
-            waits.push((resource.clone(), free, holders.unwrap_or_default()));
-            return Gate::Until(free);
-        }
-        // All members were on this ring after all other leases had expired, so no other ring can have given one.
-        // After a start that came too late, the next one gets a new lease.
-        let after = free.max(self.retries.tried(resource));
-        let evidence = self.leases.evidence_of(self.ring.id);
-        let since = evidence.filter(|at| after.is_none_or(|after| *at >= after));
-        match since {
-            Some(since) if since + lease > self.now + lease / 2 => Gate::Open {
-                lease: Some(Lease {
-                    since,
-                    until: since + lease,
-                    inherited: self.shared.legacy.get(resource).is_some_and(|held| {
-                        held == job.digests.get(DIGEST).map_or("", String::as_str)
-                    }),
-                }),
-            },
-            _ => {
-                over.push(resource.clone());
-                Gate::Shut
-            }
-        }
-    }
-
     pub(crate) fn on_time(&mut self) {
         self.on_lapsed();
         self.ask_for_vouchers();
@@ -690,7 +517,7 @@ impl Manager {
             Work::Fence { plan, .. } => plan.time_limit(),
             _ => Duration::ZERO,
         };
-        let lease = self.others_lease().map_or(Duration::ZERO, wait_of);
+        let lease = wait_of(self.longest_lease());
         own + lease * 2 + GRACE * 2 + REPORT_MAX
     }
 }

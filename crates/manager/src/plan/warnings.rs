@@ -24,6 +24,7 @@ impl Manager {
             &nodes,
         ));
         warnings.extend(self.leave_warning());
+        warnings.extend(self.network_warning());
         warnings.extend(self.shared.namesake_warnings());
         warnings.extend(unplugged::warnings(&self.shared));
         warnings.extend(self.storing_warning());
@@ -36,7 +37,7 @@ impl Manager {
         warnings.extend(self.unstopped_warnings());
         warnings.extend(self.monitor_warnings());
         let pause = self
-            .lease_length
+            .terms
             .conditions
             .is_patient
             .then_some(self.fencing.late);

@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_cib::primitive::base_id;
+use ringwright_cib::value::TIME_MAX;
 use ringwright_cib::{Cib, Node};
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +27,7 @@ use crate::NodeId;
 use crate::config::options;
 use crate::config::stored_cib::{CibVersion, StoredCib};
 use crate::resource::Operation;
+use crate::sync::message::LeaseTerms;
 
 /// The state shared by all members of a settled membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +42,8 @@ pub struct SharedState {
     pub lease: Duration,
     /// The shortest lease that an option may set: the longest that a member of a fast ring needs without vouchers.
     pub lease_min: Duration,
+    /// The longest lease that any node has promised since all nodes were last members.
+    pub lease_promised: Duration,
     /// The agreed time, in seconds since 1970.
     pub now: u64,
     /// Number of the last transition.
@@ -72,6 +76,7 @@ impl SharedState {
             possible_holders,
             lease,
             lease_min,
+            lease_promised,
             now,
             transition,
             legacy,
@@ -85,7 +90,7 @@ impl SharedState {
             .iter()
             .filter(|(_, node)| node.presence != Presence::Unseen)
             .collect();
-        let leases = (possible_holders, lease, lease_min, legacy);
+        let leases = (possible_holders, [lease, lease_min, lease_promised], legacy);
         codec::encode(&(
             base,
             nodes,
@@ -101,8 +106,10 @@ impl SharedState {
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (base, nodes, leases, now, transition, fatal_stops, ran, supplies) =
             codec::decode(bytes)?;
-        let ((history, term, version, text), (possible_holders, lease, lease_min, legacy)) =
-            (base, leases);
+        let (
+            (history, term, version, text),
+            (possible_holders, [lease, lease_min, lease_promised], legacy),
+        ) = (base, leases);
         let base = StoredCib::parse("cib.xml", text).ok()?;
         let (base, unfenced) = (
             base.stamped(term, version).in_history(history),
@@ -114,6 +121,7 @@ impl SharedState {
             possible_holders,
             lease,
             lease_min,
+            lease_promised,
             now,
             transition,
             legacy,
@@ -275,18 +283,37 @@ impl SharedState {
         done.record.failed()
     }
 
-    /// A member holds this address, so the leases of absent nodes on it have expired.
+    /// A member holds this address, so the leases of absent nodes on it have expired. Without leases, an absent node was fenced, or
+    /// the operator has chosen to take the risk.
     fn forget_former_holders(&mut self, resource: &str) {
-        if !options::has_leases(&self.base) {
-            return;
-        }
-        for node in self.nodes.values_mut() {
+        let has_leases = options::has_leases(&self.base);
+        for node in self
+            .nodes
+            .values_mut()
+            .filter(|node| node.presence != Presence::Member)
+        {
+            node.unleased.remove(resource);
             let history = node.resources.get(resource);
-            let leased = history.is_some_and(|history| history.agent.is_address());
-            if node.presence != Presence::Member && leased {
+            if has_leases && history.is_some_and(|history| history.agent.is_address()) {
                 node.resources.remove(resource);
             }
         }
+    }
+
+    /// A member has changed its terms for leases.
+    pub(crate) fn on_terms(&mut self, from: NodeId, terms: &LeaseTerms) {
+        self.raise_leases(terms);
+        if let Some(status) = self.nodes.get_mut(&from) {
+            status.unleased.clone_from(&terms.unleased);
+        }
+    }
+
+    /// Raises the lengths that the members assume for a node without a promise.
+    pub(crate) fn raise_leases(&mut self, terms: &LeaseTerms) {
+        self.lease = self.lease.max(terms.limit.min(TIME_MAX));
+        self.lease_promised = self
+            .lease_promised
+            .max(terms.promise.unwrap_or_default().min(TIME_MAX));
     }
 
     /// Returns true if a member may hold the resource.
@@ -380,6 +407,7 @@ impl SharedState {
             self.fatal_stops.count(&status.name, &stuck, self.now);
             (status.presence, status.is_resetting) = (Presence::Fenced, false);
             status.resources.clear();
+            status.unleased.clear();
             status.attributes.clear();
         }
     }
@@ -527,6 +555,7 @@ mod tests {
             .supplies
             .insert(NodeId(2), (NodeId(1), alloc::vec!["left".into()]));
         (shared.lease, shared.lease_min) = (Duration::from_secs(2), Duration::from_millis(300));
+        shared.lease_promised = Duration::from_secs(9);
         (shared.now, shared.transition) = (1_700_000_000, 4);
         let bytes = shared.encode();
         insta::assert_snapshot!(format!("{:x}", bytes::Bytes::from(bytes.clone())));

@@ -43,6 +43,8 @@ pub struct NodeStatus {
     pub watchdog: Option<Duration>,
     /// It was asked to reset itself by its watchdog.
     pub is_resetting: bool,
+    /// The addresses that it may hold without a lease, so that they stay there if it is lost.
+    pub unleased: BTreeSet<String>,
     /// Attributes that last until the node leaves: `fail-count-ClusterIP#monitor_30000`, `shutdown`.
     pub attributes: BTreeMap<String, String>,
     /// History of each resource.
@@ -60,6 +62,7 @@ impl NodeStatus {
             presence: Presence::Member,
             watchdog: None,
             is_resetting: false,
+            unleased: BTreeSet::new(),
             attributes: BTreeMap::new(),
             resources: BTreeMap::new(),
             before: BTreeMap::new(),

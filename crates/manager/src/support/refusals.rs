@@ -35,7 +35,7 @@ pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
             Err(error) => Some(error.to_string()),
             Ok(agent) => cannot_run(&agent, &meta_sets).or_else(|| {
                 let stays = unfenced && agent.starts_something() && needs_fencing(&meta_sets);
-                (stays && !expires(base, primitive, &agent, &meta_sets)).then(|| {
+                (stays && !expires(base, primitive.attrs.id())).then(|| {
                     format!(
                         "{agent} needs fencing when its node fails, and there is no fence device: configure \
                          one, let watchdogs fence with stonith-watchdog-timeout, or set stonith-enabled=false to go without"
@@ -143,14 +143,10 @@ pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
     let unrunnable = unrunnable(base);
     let left = unrunnable.iter();
     warnings.extend(left.map(|(id, why)| format!("{id} is unmanaged: {why}")));
-    let stays = primitives(cib)
-        .into_iter()
-        .filter(|(primitive, meta_sets)| {
-            let agent = agent(cib, primitive);
-            agent.is_ok_and(|agent| {
-                agent.starts_something() && !expires(base, primitive, &agent, meta_sets)
-            })
-        });
+    let stays = primitives(cib).into_iter().filter(|(primitive, _)| {
+        let agent = agent(cib, primitive);
+        agent.is_ok_and(|agent| agent.starts_something() && !expires(base, primitive.attrs.id()))
+    });
     let stays: Vec<_> = stays.map(|(primitive, _)| primitive.attrs.id()).collect();
     if !fences(base) && !stays.is_empty() {
         warnings.push(format!(

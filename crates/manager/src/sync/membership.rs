@@ -166,9 +166,12 @@ impl Manager {
         self.now = now;
         let is_news = self.leases.on_visits(visits);
         if is_news {
-            self.lease_length.conditions = ring.conditions();
+            let members = || ring.members_of(visits.ring_id).map(<[_]>::to_vec);
+            self.others
+                .on_token(visits.ring_id, visits.accepted, members);
+            self.terms.conditions = ring.conditions();
             if self.leases.evidence_of(self.ring.id).is_some() {
-                self.adapt_lease_length(visits);
+                self.on_evidence(visits);
                 self.note_shortest_lease(visits);
                 self.loosen_promise(visits);
             }
@@ -210,8 +213,11 @@ impl Manager {
             .filter(|node| **node != self.me)
             .copied()
             .collect();
-        self.leases
-            .on_ring(now, *ring_id, members, !joined.is_empty());
+        self.leases.on_ring(*ring_id);
+        let is_majority = |nodes: &[NodeId]| self.vouching.is_majority(nodes);
+        self.others
+            .on_ring(now, *ring_id, (members, &joined), is_majority);
+        self.drop_network_checks();
         if self.vouching.is_majority(members) {
             self.leases.on_majority();
         }
@@ -230,7 +236,7 @@ impl Manager {
         self.ring.synchronised = true;
         self.ring
             .newcomers
-            .on_synchronised(now, self.lease_length.conditions.delay);
+            .on_synchronised(now, self.terms.conditions.delay);
         self.end_wait_for_newcomers();
         if !self.ring.quorate && self.is_settled() {
             self.resend_changes();
@@ -337,6 +343,7 @@ impl Manager {
         self.clear_outbox();
         self.review_fencing();
         self.void_tickets(&members);
+        self.terms.on_members();
         if !members.contains(&self.me) {
             self.view = None;
             return;
@@ -349,7 +356,7 @@ impl Manager {
     }
 
     fn on_departed(&mut self, node: NodeId, orderly: bool) {
-        self.leases.on_departed(self.now, node);
+        self.others.on_departed(self.now, node);
         let Some(view) = &self.view else {
             return;
         };
@@ -403,8 +410,8 @@ impl Manager {
             quorate: self.ring.quorate,
             blind,
             now: self.unix(),
-            lease: self.lease_length.terms,
-            lease_min: self.lease_length.lengths.fast,
+            lease: self.terms.stated.clone(),
+            lease_min: self.terms.lengths.fast,
             own: self.own.clone(),
             in_flight: self
                 .local
@@ -414,7 +421,8 @@ impl Manager {
                 .collect(),
             jobs: u32::try_from(self.local.jobs()).unwrap_or(u32::MAX),
             listed: self.listed.names.clone(),
-            promises: self.vouching.promises(self.now),
+            support: self.others.support(self.now),
+            absences: self.others.absences(self.now),
         };
         self.send(&Message::Hello(hello));
     }
@@ -436,7 +444,7 @@ impl Manager {
     }
 
     fn on_message(&mut self, from: NodeId, message: Message) {
-        if let Message::Lease(terms) | Message::Hello(Hello { lease: terms, .. }) = message {
+        if let Message::Lease(terms) | Message::Hello(Hello { lease: terms, .. }) = &message {
             self.on_lease_terms(from, terms);
         }
         let Some(view) = &mut self.view else {
@@ -546,6 +554,7 @@ impl Manager {
         let names = self.shared.names();
         for (node, hello) in &view.hellos {
             let mut status = hello.own.clone();
+            status.unleased = self.unleased_of(*node, hello);
             status.presence = Presence::Member;
             for (resource, history) in &status.resources {
                 if !history.may_hold() {
@@ -553,15 +562,6 @@ impl Manager {
                 }
             }
             self.shared.nodes.insert(*node, status);
-            self.raise_lease_limit(hello.lease.limit);
-            self.shared.lease_min = self.shared.lease_min.max(hello.lease_min);
-            self.leases.on_introduced(*node);
-            for (holder, ago) in &hello.promises {
-                let now = self.now.as_nanos();
-                let ago = u64::try_from(ago.as_nanos()).unwrap_or(u64::MAX);
-                let at = Instant::from_nanos(now.saturating_sub(ago));
-                self.leases.on_promise(*holder, at);
-            }
             if dc == Some(*node) {
                 self.shared.now = self.shared.now.max(hello.now);
             }
@@ -570,6 +570,7 @@ impl Manager {
             view.in_flight
                 .extend(in_flight.map(|(attempt, begun)| ((*node, *attempt), begun.clone())));
         }
+        self.adopt_terms(&view.hellos);
         self.drop_superseded(&view.hellos);
         let lists: Vec<_> = view.hellos.values().map(|hello| &hello.listed).collect();
         self.shared.disambiguate_names(&names, &lists);

@@ -1,6 +1,6 @@
 //! Messages between the members of the group, and how they are split into parts.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -8,6 +8,7 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::lease::others::Absence;
 use crate::resource::{Operation, Ticket};
 use crate::shared::change::Change;
 use crate::shared::report::Report;
@@ -15,7 +16,7 @@ use crate::shared::status::NodeStatus;
 use crate::{NodeId, RingId, codec};
 
 /// Version of these messages. Members below the highest version get no resources.
-pub const FEATURE: u32 = 2;
+pub const FEATURE: u32 = 3;
 
 /// The members' process group: its name, and the id of each node's process in it.
 pub(crate) const GROUP: &[u8] = b"ringwright.resources";
@@ -40,13 +41,17 @@ pub(crate) struct ViewId {
 /// An action in progress: the resource and the operation. `None` for a fencing.
 pub(crate) type InFlight = Option<(String, Operation)>;
 
-/// A node's statement of its default leases.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A node's statement of the terms on which it holds addresses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeaseTerms {
-    /// None will be longer than this.
+    /// No lease is longer than this unless it is promised.
     pub(crate) limit: Duration,
-    /// Until it says otherwise, none ends later than this after its evidence. `None` while leases of an earlier process may.
+    /// Until the node says otherwise, no lease ends later than this after its evidence. `None` while leases of an earlier process may.
     pub(crate) promise: Option<Duration>,
+    /// False if this process holds no lease, and takes none until it says otherwise.
+    pub(crate) holds: bool,
+    /// The addresses that the node may hold without a lease.
+    pub(crate) unleased: BTreeSet<String>,
 }
 
 /// A member's introduction to a new membership.
@@ -67,8 +72,9 @@ pub(crate) struct Hello {
     pub(crate) blind: bool,
     /// The member's clock, in seconds since 1970.
     pub(crate) now: u64,
-    /// The member's default leases, and the shortest that an option may set.
+    /// The member's terms for leases.
     pub(crate) lease: LeaseTerms,
+    /// The shortest lease that an option may set for this member.
     pub(crate) lease_min: Duration,
     /// The member's status.
     pub(crate) own: NodeStatus,
@@ -78,8 +84,10 @@ pub(crate) struct Hello {
     pub(crate) jobs: u32,
     /// Names of all nodes in its nodelist.
     pub(crate) listed: BTreeMap<NodeId, String>,
-    /// Nodes for which the member has vouched, and how long ago.
-    pub(crate) promises: Vec<(NodeId, Duration)>,
+    /// Nodes that the member has supported where other members can't have noticed, and how long ago.
+    pub(crate) support: Vec<(NodeId, Duration)>,
+    /// The member's ring, and what the member knows about the nodes outside that ring.
+    pub(crate) absences: (RingId, Vec<Absence>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,7 +100,7 @@ pub(crate) enum Message {
     },
     /// The sender's quorum state changed.
     Quorate(bool),
-    /// The sender's default leases change.
+    /// The sender's terms for leases change.
     Lease(LeaseTerms),
     /// A change, with the id given by the sender.
     Change {
@@ -221,9 +229,19 @@ mod tests {
         serial: 3,
     };
 
-    const TERMS: LeaseTerms = LeaseTerms {
-        limit: Duration::from_secs(5),
-        promise: Some(Duration::from_millis(460)),
+    fn terms() -> LeaseTerms {
+        LeaseTerms {
+            limit: Duration::from_secs(5),
+            promise: Some(Duration::from_millis(460)),
+            holds: true,
+            unleased: ["source".into()].into(),
+        }
+    }
+
+    const ABSENCE: Absence = Absence {
+        node: NodeId(2),
+        silent_for: Duration::from_millis(300),
+        longest: Some(Duration::ZERO),
     };
 
     fn messages() -> Vec<Message> {
@@ -232,7 +250,7 @@ mod tests {
             members: vec![NodeId(1), NodeId(3)],
         };
         vec![
-            Message::Lease(TERMS),
+            Message::Lease(terms()),
             Message::Hello(Hello {
                 view: view.clone(),
                 history: 9,
@@ -244,7 +262,7 @@ mod tests {
                 quorate: true,
                 blind: false,
                 now: 1_700_000_000,
-                lease: TERMS,
+                lease: terms(),
                 lease_min: Duration::from_secs(2),
                 own: NodeStatus::new("primary", FEATURE),
                 in_flight: BTreeMap::from([
@@ -253,7 +271,8 @@ mod tests {
                 ]),
                 jobs: 4,
                 listed: BTreeMap::from([(NodeId(1), "primary".to_string())]),
-                promises: vec![(NodeId(2), Duration::from_millis(30))],
+                support: vec![(NodeId(2), Duration::from_millis(30))],
+                absences: (view.ring, vec![ABSENCE]),
             }),
             Message::Snapshot {
                 view,

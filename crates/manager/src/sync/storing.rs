@@ -20,14 +20,6 @@ const STORE_MAX: Duration = Duration::from_secs(30);
 /// Time after which a warning names members that haven't stored the configuration.
 const STORE_LATE: Duration = Duration::from_secs(5);
 
-/// The lease option of an earlier configuration.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct LeaseOption {
-    pub(crate) lease: Option<Duration>,
-    /// The option isn't set.
-    pub(crate) is_default: bool,
-}
-
 /// The progress of storing the configuration on this node's disk.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Storage {
@@ -35,8 +27,6 @@ pub(crate) struct Storage {
     storing: ConfigMark,
     since: Instant,
     durable: ConfigMark,
-    /// The lease option of the last configuration that was stored everywhere.
-    pub(crate) lease_before: Option<LeaseOption>,
 }
 
 impl Storage {
@@ -45,7 +35,6 @@ impl Storage {
             storing: stored,
             since: now,
             durable: stored,
-            lease_before: None,
         }
     }
 }
@@ -93,23 +82,9 @@ impl Manager {
             let view = self.view.as_ref();
             view.is_some_and(|view| view.is_stored((term, version.configured())))
         };
-        let base = &self.shared.base;
-        let whole = is_stored(base.term(), base.version());
         let made = self.made();
         let stored = made.filter(|(_, term, version, _)| is_stored(*term, *version));
         let stored: Vec<_> = stored.map(|(id, _, version, _)| (id, version)).collect();
-        if whole {
-            let now = self.lease_option();
-            let is_changed = |before: &LeaseOption| match (before.is_default, now.is_default) {
-                (true, true) => false,
-                (false, true) => true,
-                _ => before.lease > now.lease,
-            };
-            let before = self.storage.lease_before.replace(now).filter(is_changed);
-            if let Some(before) = before.and_then(|before| before.lease) {
-                self.leases.on_option(self.now, before);
-            }
-        }
         for (id, version) in stored {
             self.answer(id, Ok(version));
         }

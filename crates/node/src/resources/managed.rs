@@ -21,6 +21,8 @@ pub(crate) struct Managed {
     manager: Manager,
     /// True if the ring knows that the manager has services.
     has_services: bool,
+    /// True if the ring knows that both halves of a split would start the manager's addresses.
+    may_split: bool,
 }
 
 impl Managed {
@@ -29,15 +31,27 @@ impl Managed {
         &self.manager
     }
 
-    /// Tells the ring whether the manager has services. Returns true if that has changed.
-    fn announce_services(&mut self, now: Instant, engine: &mut Engine) -> bool {
-        let applies = self.manager.has_services();
-        if core::mem::replace(&mut self.has_services, applies) == applies {
-            return false;
+    /// Tells the ring why the manager needs patience. Returns true if a reason has changed.
+    fn announce_needs(&mut self, now: Instant, engine: &mut Engine) -> bool {
+        let mut has_changed = false;
+        for (cause, applies, known) in [
+            (
+                Cause::Services,
+                self.manager.has_services(),
+                &mut self.has_services,
+            ),
+            (
+                Cause::Addresses,
+                self.manager.may_split_addresses(),
+                &mut self.may_split,
+            ),
+        ] {
+            if core::mem::replace(known, applies) != applies {
+                let need = totem::Input::Need { cause, applies };
+                has_changed |= engine.handle_input(now, need).is_ok();
+            }
         }
-        let cause = Cause::Services;
-        let need = totem::Input::Need { cause, applies };
-        engine.handle_input(now, need).is_ok()
+        has_changed
     }
 
     /// Sends the manager's messages while the ring has room. Returns true if any were taken.
@@ -68,6 +82,7 @@ impl ResourceManager for Managed {
         Some(Self {
             manager: Manager::new(settings, config.me(), config, config.timing(), now),
             has_services: false,
+            may_split: false,
         })
     }
 
@@ -164,7 +179,7 @@ impl ResourceManager for Managed {
     }
 
     fn feed_ring(&mut self, now: Instant, engine: &mut Engine) -> bool {
-        self.announce_services(now, engine) | self.send_messages(now, engine)
+        self.announce_needs(now, engine) | self.send_messages(now, engine)
     }
 
     fn finish_leaving(&mut self) -> bool {

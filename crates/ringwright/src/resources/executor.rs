@@ -33,6 +33,15 @@ pub trait Executor: Send + Sync + 'static {
         std::future::ready(Renewal::Lost)
     }
 
+    /// Returns once this host is connected to the network that a start needs, as far as the host can tell. Only called while nodes that
+    /// this node misses may be quorate too, as with `two_node`.
+    ///
+    /// It may wait indefinitely: the loop drops the future when the ring changes.
+    fn await_network(&self, action: &Action) -> impl Future<Output = ()> + Send {
+        let _ = action;
+        std::future::ready(())
+    }
+
     /// Called when the nodelist has changed.
     fn set_nodes(&self, nodes: &[NodeEntry]) -> impl Future<Output = ()> + Send {
         let _ = nodes;

@@ -52,6 +52,17 @@ impl<E: Executor> Jobs<E> {
         self.acting.insert(attempt, task);
     }
 
+    /// Waits until the host is connected to the network that a start needs.
+    pub(crate) fn await_network(&mut self, attempt: AttemptId, action: Action) {
+        let executor = Arc::clone(&self.executor);
+        let task = self.spawn(async move {
+            executor.await_network(&action).await;
+            let outcome = Outcome::done(ExitCode::Ok);
+            Some(Input::Done { attempt, outcome })
+        });
+        self.acting.insert(attempt, task);
+    }
+
     /// Cancels an attempt.
     pub(crate) fn cancel(&mut self, attempt: AttemptId) {
         if let Some(task) = self.acting.remove(&attempt) {

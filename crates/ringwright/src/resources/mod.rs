@@ -79,6 +79,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
         match output {
             Output::Store(base) => self.saver.save(base),
             Output::Act(action) => self.jobs.act(clock, action),
+            Output::AwaitNetwork { attempt, action } => self.jobs.await_network(attempt, action),
             Output::Cancel(attempt) => self.jobs.cancel(attempt),
             Output::Renew { resource, until } => self.jobs.renew(clock, resource, until),
             Output::Revoke {

@@ -43,7 +43,7 @@ pub enum Input {
     /// Something that needs a patient ring has begun or ended on this node. The members are told before any later message of this
     /// node.
     Need {
-        /// [`Cause::Program`] or [`Cause::Services`].
+        /// [`Cause::Program`], [`Cause::Services`] or [`Cause::Addresses`].
         cause: Cause,
         /// False if it has ended.
         applies: bool,

@@ -95,6 +95,7 @@ impl Engine {
         let mut outputs = VecDeque::new();
         let mut votes = None;
         let mut services = alloc::vec![CMAP, CPG, QUORUM];
+        let needs_no_majority = quorum.as_ref().is_some_and(|it| !it.is_plain_majority());
         if let Some(options) = quorum {
             let (service, notices) = Votequorum::new(me, &options, stable.expected_votes)
                 .map_err(ConfigError::Quorum)?;
@@ -137,6 +138,9 @@ impl Engine {
             arena: Arena::default(),
             outputs,
         };
+        if needs_no_majority {
+            engine.set_need(Cause::Quorum, true);
+        }
         engine.settle();
         Ok(engine)
     }

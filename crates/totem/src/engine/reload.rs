@@ -9,6 +9,7 @@ use super::config::{Config, ConfigError};
 use super::io::{Event, Rejected};
 use super::queues::Place;
 use crate::NodeId;
+use crate::ring::Cause;
 use crate::wire::service::{Message, Source, cfg, cmap};
 
 impl Engine {
@@ -47,7 +48,12 @@ impl Engine {
         self.check_again(&config).map_err(Rejected::Config)?;
         let Config { nodes, timing, .. } = &*config;
         self.ring.reconfigure(self.now, nodes, timing);
-        self.announce_stance();
+        let needs_no_majority = config
+            .quorum
+            .as_ref()
+            .is_some_and(|it| !it.is_plain_majority());
+        // This also announces a stance that the new timers have changed.
+        self.set_need(Cause::Quorum, needs_no_majority);
         self.unannounced = Some(config);
         if !self.queues.synchronising {
             self.announce_config();

@@ -284,6 +284,16 @@ impl Ring {
         &self.cx.installed.members
     }
 
+    /// Returns the members of a ring that is installed or in recovery; `None` for any other ring.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn members_of(&self, ring: RingId) -> Option<&[NodeId]> {
+        match &self.phase {
+            Phase::Recovery(phase) if ring == self.cx.ring_id => Some(&phase.members),
+            _ => (ring == self.cx.installed.ring_id).then(|| self.members()),
+        }
+    }
+
     /// Returns the token's last visits, or `None` before the first.
     #[must_use]
     pub fn visits(&self) -> Option<Visits> {

@@ -61,6 +61,10 @@ pub enum Cause {
     Program,
     /// Its resource manager has services, which a new ring would stop or restart.
     Services,
+    /// Its quorum options let both halves of a split be quorate, as `two_node` does, or leave the choice to a quorum device.
+    Quorum,
+    /// Its resource manager has addresses, and would start them in both halves of a split.
+    Addresses,
 }
 
 impl fmt::Display for Cause {
@@ -72,6 +76,8 @@ impl fmt::Display for Cause {
             Self::Corosync => "runs corosync",
             Self::Program => "has a program that follows the membership, such as Pacemaker",
             Self::Services => "manages services that a new ring would restart",
+            Self::Quorum => "has quorum options that need no majority, such as `two_node`",
+            Self::Addresses => "manages addresses that both halves of a split would start",
         })
     }
 }
@@ -121,12 +127,14 @@ pub(crate) struct Stance {
 /// Bits of a stance on the wire. The lowest ones number its cause.
 const RINGWRIGHT: u8 = 0x80;
 const INSISTS: u8 = 0x40;
-const CAUSES: [Option<Cause>; 5] = [
+const CAUSES: [Option<Cause>; 7] = [
     None,
     Some(Cause::Chosen),
     Some(Cause::Timers),
     Some(Cause::Program),
     Some(Cause::Services),
+    Some(Cause::Quorum),
+    Some(Cause::Addresses),
 ];
 
 impl Stance {

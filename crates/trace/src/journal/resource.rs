@@ -95,6 +95,15 @@ pub(super) fn output(output: &Output) -> EntryBody {
         .at(Detail::Groups)
         .with("attempt", attempt.0)
         .with("node", node.0),
+        Output::AwaitNetwork { attempt, action } => EntryBody::new(
+            "await-network",
+            format!(
+                "action {}: checks the network for {}",
+                attempt.0, action.resource
+            ),
+        )
+        .at(Detail::Groups)
+        .with("attempt", attempt.0),
         Output::Ticket(_) => EntryBody::new(
             "ticket",
             "replaces the ticket that revokes its leases".to_owned(),

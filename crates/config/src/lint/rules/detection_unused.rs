@@ -9,8 +9,8 @@ pub(super) const RULE: Rule = Rule {
     severity: Severity::Warning,
     concerns: "ringwright; corosync ignores the keys",
     summary: "a `detect_` key without effect, because the ring is patient",
-    explanation: "A file that sets `token`, `token_coefficient` or `consensus`, or says `failure_detection: patient`, gets exactly \
-        corosync's times. Of the keys that tune early detection, only `detect_pulse` has an effect then.",
+    explanation: "A file that sets `token`, `token_coefficient` or `consensus`, says `failure_detection: patient`, or needs no \
+        majority for quorum gets exactly corosync's times. Of the keys that tune early detection, only `detect_pulse` has an effect then.",
     remedy: "remove the key; or remove the timers, so that the ring is fast where that is safe",
     check: Check::Cluster(check),
     fix: None,
@@ -18,7 +18,7 @@ pub(super) const RULE: Rule = Rule {
 
 fn check(cluster: &Cluster, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        let Some(cause) = config.totem.timing.patience() else {
+        let Some(cause) = config.patience() else {
             continue;
         };
         let names = TIMING_KEYS.iter().map(|key| key.name);

@@ -1,0 +1,104 @@
+//! Addresses that are held without a lease: because an option says so, or because they are in maintenance.
+//!
+//! When an option changes, the holder starts a running address again in place, with a lease or without. Other members don't go by the
+//! option, which a lost node may never have applied. They go by what each node has stated in its terms.
+
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use ringwright_cib::primitive::base_id;
+
+use crate::config::intent::{expires, is_unmanaged};
+use crate::shared::SharedState;
+use crate::shared::status::Presence;
+use crate::sync::message::Hello;
+use crate::{History, Manager, NodeId};
+
+impl SharedState {
+    /// Returns why no member may start a resource that should have a lease: an absent node may still hold it without one.
+    pub(crate) fn why_kept_elsewhere(&self, resource: &str) -> Option<String> {
+        let mut absent = self
+            .nodes
+            .values()
+            .filter(|it| it.presence == Presence::Lost);
+        let name = &absent.find(|it| it.unleased.contains(resource))?.name;
+        expires(&self.base, resource).then(|| {
+            format!(
+                "{resource} may still run on {name}, where it has no lease. Start ringwright there; or make sure that {name} is off, \
+                 and run `ringwright stonith confirm {name}`"
+            )
+        })
+    }
+}
+
+impl Manager {
+    /// Returns true if the configuration wants a resource to be held on a lease. In maintenance, an address has to stay where it is
+    /// even if daemons or the network are stopped.
+    pub(crate) fn needs_lease(&self, resource: &str) -> bool {
+        let base = &self.shared.base;
+        expires(base, resource) && !is_unmanaged(base, resource)
+    }
+
+    /// Returns what a member may hold without a lease, as the members settle.
+    pub(crate) fn unleased_of(&mut self, node: NodeId, hello: &Hello) -> BTreeSet<String> {
+        // A new process doesn't know what its predecessor has left, except what it has found stopped.
+        let before = self
+            .shared
+            .nodes
+            .get(&node)
+            .filter(|_| hello.last_quorate_ring == 0);
+        let may_be_left = |id: &&String| hello.own.resources.get(*id).is_none_or(History::may_hold);
+        let left = before
+            .into_iter()
+            .flat_map(|it| &it.unleased)
+            .filter(may_be_left);
+        let left: BTreeSet<_> = left.cloned().collect();
+        if node == self.me {
+            self.terms.inherit(&left, |id| {
+                self.own.resources.get(id).is_none_or(History::may_hold)
+            });
+        }
+        &left | &hello.lease.unleased
+    }
+
+    /// Starts running resources again in place if they have a lease and shouldn't, or the other way round.
+    pub(crate) fn follow_lease_options(&mut self) {
+        let base = &self.shared.base;
+        let held = self.leases.held().map(|(id, _)| id);
+        // A deleted resource keeps its lease until it is stopped.
+        let to_keep = held.filter(|id| !self.needs_lease(id) && base.primitive(id).is_some());
+        let to_keep: Vec<_> = to_keep.map(ToString::to_string).collect();
+        self.terms.unleased.extend(to_keep.iter().cloned());
+        // The lease is renewed until all members know that the address will outlast it.
+        let to_keep = to_keep
+            .into_iter()
+            .filter(|id| self.terms.may_keep.contains(id));
+        let to_lease = self.terms.unleased.iter().filter(|id| self.needs_lease(id));
+        let runs = |id: &String| {
+            let history = self.own.resources.get(id);
+            history.is_some_and(|history| history.held().is_some()) && !self.local.is_at_work_on(id)
+        };
+        let changed: Vec<_> = to_keep.chain(to_lease.cloned()).filter(runs).collect();
+        for resource in &changed {
+            self.start_in_place(resource);
+        }
+        if !changed.is_empty() {
+            self.begin_local();
+        }
+    }
+
+    /// Notes running services that a new configuration puts on a lease. Only addresses are noted when they start without a lease.
+    pub(crate) fn note_new_leases(&mut self) {
+        let leased = &self.shared.base.dependents().leased;
+        let runs_without_lease = |(id, history): &(&String, &History)| {
+            leased.contains(base_id(id))
+                && !history.agent.is_address()
+                && history.held().is_some()
+                && !self.leases.is_held(id)
+        };
+        let found = self.own.resources.iter().filter(runs_without_lease);
+        self.terms.unleased.extend(found.map(|(id, _)| id.clone()));
+    }
+}
