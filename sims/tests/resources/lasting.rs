@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use ringwright_node::Instant;
 use ringwright_node::ring::{Cause, Mode};
-use ringwright_sims::check::failover;
+use ringwright_sims::check::failover::{self, Failover};
 use ringwright_sims::script::Verb;
-use ringwright_sims::{Call, Cluster, Rng, Step};
+use ringwright_sims::{Call, Cluster, Rng, Step, World};
 
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration, is_down, n, restart};
@@ -111,6 +111,11 @@ fn fail_over(
         [1],
         "{totem}, seed {seed}, {fault:?}"
     );
+    if std::env::var("DBG").is_ok() {
+        for r in &sick.cluster.world().history().records {
+            println!("{} {} {:?}", r.at, r.life.node, r.kind);
+        }
+    }
     let lost = sick.cluster.apply(&Verb::Down(n(1))).crash(1).now();
     sick.pass(Duration::from_mins(2), |c| {
         c.holders("ClusterIP").iter().any(|id| *id != 1)
@@ -123,7 +128,7 @@ fn fail_over(
 fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let first = number("RINGWRIGHT_SEED").unwrap_or(0);
-    let mut late = Vec::new();
+    let (mut late, mut slow_rings) = (Vec::new(), 0);
     for seed in first..first + number("RINGWRIGHT_SCHEDULES").unwrap_or(24) {
         let mut rng = Rng::new(seed);
         let totem = *rng.pick(&[
@@ -145,7 +150,22 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
         let calm = failover::duration(calm.world().history(), "ClusterIP", &time);
         let (mut c, time) = fail_over(totem, seed, fault, after);
         assert_eq!(c.verdict(), Ok(()), "seed {seed}");
-        if let Err(violation) = failover::check(c.world().history(), "ClusterIP", &time, calm) {
+        let failover = Failover {
+            resource: "ClusterIP",
+            lost: n(1),
+            healthy: n(3),
+            time: time.clone(),
+            calm,
+        };
+        let verdict = failover.check(c.world().history());
+        if verdict == Ok(false) {
+            println!(
+                "the ring took long to change: seed {seed}, {totem:?}, {fault:?}, {:?}",
+                time.end.since(time.start)
+            );
+            slow_rings += 1;
+        }
+        if let Err(violation) = verdict {
             if number("RINGWRIGHT_SCHEDULES") == Some(1) {
                 let records = c.world().history().records.iter();
                 for record in records.filter(|record| record.at >= time.start) {
@@ -158,6 +178,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             ));
         }
     }
+    println!("in {slow_rings} schedules, the change of the ring took longer");
     assert!(late.is_empty(), "bounded_failover:\n{}", late.join("\n"));
 }
 

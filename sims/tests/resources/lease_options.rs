@@ -96,7 +96,7 @@ fn a_shorter_lease_does_not_apply_to_a_holder_that_has_not_heard_of_it() {
     let mut c = running_with(configuration(&[("ringwright-lease", "60s")], ADDRESS));
     c.isolate(&[1])
         .until("two", |c| c.manager(2).members().len() == 2);
-    c.configure(ADDRESS);
+    c.change(2, configuration(&[], ADDRESS)).unwrap();
     // Each of the others forgets what it has seen itself.
     for id in [2, 3] {
         start(c.crash(id), id);

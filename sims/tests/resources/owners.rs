@@ -224,7 +224,7 @@ fn a_holder_replaces_its_ticket_all_the_time() {
     for _ in 0..5 {
         assert!(seen.insert(c.executor(1).ticket().unwrap()));
         assert_eq!(c.executor(2).ticket(), None, "it holds nothing");
-        c.pass(Duration::from_millis(2100));
+        c.pass(Duration::from_secs(61));
     }
     c.crash(1).until("moved", |c| c.holders("ClusterIP") == [2]);
     assert_eq!(proofs(&c, 2), 1);

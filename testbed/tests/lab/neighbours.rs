@@ -125,7 +125,11 @@ fn an_address_leaves_routes_and_rules_as_they_were() {
         until_guarded(&lab);
         lab.ip(1, &format!("route get {ip}9"));
         place_on(&lab, 2, &parameters);
-        lab.until("as before", || (lab.shell(1, show) == before).then_some(()));
+        // The ticket is withdrawn a moment after the stop.
+        lab.until("no ticket", || {
+            (!succeeds(&lab, 1, "nft list ruleset | grep -q icmp")).then_some(())
+        });
+        assert_eq!(lab.shell(1, show), before);
     }
 }
 

@@ -315,6 +315,8 @@ impl Manager {
         } else {
             // Neither a failed attempt nor an earlier request shortens the wait.
             let lost = *self.fencing.lost_since.entry(target).or_insert(self.now);
+            // This node may have missed the target earlier than the others, while it was cut off itself.
+            let lost = lost.max(self.others.steady_since());
             (lost, self.fencing.late.saturating_sub(self.now.since(lost)))
         };
         let head_start = plan.head_start.max(late);

@@ -31,7 +31,9 @@ impl Manager {
     /// Returns true if the configuration has leased addresses, and both halves of a split would start them.
     #[must_use]
     pub fn may_split_addresses(&self) -> bool {
-        let needs_majority = self.vouching.is_possible() && !self.ignores_quorum();
+        // Until this process has had quorum, votequorum may not have counted the votes.
+        let is_counted = self.ring.last_quorate != 0;
+        let needs_majority = (self.vouching.is_possible() || !is_counted) && !self.ignores_quorum();
         !needs_majority && !self.shared.base.dependents().leased.is_empty()
     }
 

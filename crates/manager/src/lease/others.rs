@@ -69,6 +69,8 @@ pub(crate) struct Others {
     unknown: Duration,
     /// When any node last joined this node's ring.
     last_join: Instant,
+    /// The time since which every quorate ring has had a member that stayed with this node.
+    steady: Instant,
     /// No majority counts as steady before this time, because quorum was then counted otherwise.
     steady_min: Instant,
     /// The installed ring.
@@ -91,6 +93,7 @@ impl Others {
             start: now,
             unknown: Duration::ZERO,
             last_join: now,
+            steady: now,
             steady_min: now,
             ring: RingId::default(),
             last_token: None,
@@ -182,7 +185,8 @@ impl Others {
             let stayed = other.joined.filter(|_| !joined.contains(node));
             other.joined = members.contains(node).then(|| stayed.unwrap_or(now));
         }
-        let steady = self.steady_since(is_majority);
+        let steady = self.find_steady(is_majority);
+        self.steady = steady;
         for other in self.nodes.values_mut() {
             other.revoked = None;
             // Until `steady`, a quorate ring may have existed without this node. Any node may have had evidence there, and may have
@@ -195,7 +199,11 @@ impl Others {
     }
 
     /// Returns the time since which every quorate ring has had a member that stayed with this node.
-    fn steady_since(&self, is_majority: impl Fn(&[NodeId]) -> bool) -> Instant {
+    pub(crate) fn steady_since(&self) -> Instant {
+        self.steady
+    }
+
+    fn find_steady(&self, is_majority: impl Fn(&[NodeId]) -> bool) -> Instant {
         let members = self.nodes.iter();
         let mut by_age: Vec<_> = members
             .filter_map(|(node, other)| Some((other.joined?, *node)))
