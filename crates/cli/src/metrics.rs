@@ -18,6 +18,8 @@ pub(crate) struct Snapshot {
     pub(crate) links: Links,
     /// The ring's counters.
     pub(crate) stats: Vec<CmapEntry>,
+    /// Log lines that the daemon's outputs have lost.
+    pub(crate) log_lines_dropped: u64,
     /// `None` if this node doesn't manage resources.
     pub(crate) resources: Option<Resources>,
 }
@@ -36,6 +38,11 @@ pub(crate) fn text(snapshot: Option<&Snapshot>) -> String {
         quorum(&mut registry, &snapshot.quorum);
         links(&mut registry, &snapshot.links);
         ring(&mut registry, &snapshot.stats);
+        registry.register(
+            "ringwright_log_lines_dropped",
+            "Log lines that a blocked or failing output has lost",
+            ConstCounter::new(snapshot.log_lines_dropped),
+        );
         snapshot
             .resources
             .iter()
@@ -310,6 +317,7 @@ mod tests {
                 ..Links::default()
             },
             stats: vec![key],
+            log_lines_dropped: 7,
             resources: None,
         };
         let output = text(Some(&snapshot));
@@ -321,6 +329,7 @@ mod tests {
             r#"ringwright_link_up{node="b\"\\\n",number="1",address="10.0.0.2"} 0.0"#,
             "# TYPE ringwright_ring_operational_entered_total counter",
             "ringwright_ring_operational_entered_total 4",
+            "ringwright_log_lines_dropped_total 7",
         ] {
             assert!(
                 output.lines().any(|found| found == line),

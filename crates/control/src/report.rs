@@ -65,7 +65,7 @@ pub struct Member {
     pub local: bool,
 }
 
-/// Counters of dropped datagrams and messages.
+/// Counters of dropped datagrams, messages and log lines.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
     /// Datagrams that are not valid frames.
@@ -82,6 +82,9 @@ pub struct Dropped {
     pub unsent: u64,
     /// Unreadable packets and messages from members.
     pub undeliverable: u64,
+    /// Log lines that a blocked or failing output has lost, summed over the outputs.
+    #[serde(default)]
+    pub log_lines: u64,
 }
 
 /// The answer for `ringwright quorum`.

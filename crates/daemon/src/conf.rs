@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tracing::{error, info, warn};
 
-use super::status;
+use super::{log, status};
 
 /// The settings of this host's node.
 pub(super) struct LocalNode {
@@ -42,7 +42,7 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
     let parsed = ringwright_config::parse(&name, text.clone());
     let source = source(&text);
     for found in &parsed.diagnostics {
-        anstream::eprintln!("{}", diagnostic(&source, found));
+        log::print(&diagnostic(&source, found).to_string());
     }
     let is_quorum_only = parsed
         .diagnostics
@@ -237,7 +237,7 @@ fn notices(config: &Config, me: NodeId) -> Vec<String> {
     placed.collect()
 }
 
-/// Returns the keys of the file and those that the daemon adds for the local node.
+/// Returns the keys of the file and those that the daemon adds for the local node. Looking up users may wait for a directory service.
 pub(super) fn keys(config: &Config, me: NodeId) -> Cmap {
     let own = config.nodes.iter().find(|node| node.id == Some(me));
     let position = own.map_or(0, |node| node.position);

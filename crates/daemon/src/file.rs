@@ -13,7 +13,7 @@ use tracing::{error, info};
 
 use super::answers::links;
 use super::log::Levels;
-use super::{conf, log};
+use super::{blocking, conf, log};
 
 /// The configuration in use, and the result of the last reload.
 #[derive(Debug)]
@@ -111,8 +111,8 @@ impl File {
     }
 
     /// Reopens the log file after it was renamed; returns false if that fails.
-    pub(crate) fn reopen_log(&self) -> bool {
-        let reopened = self.levels.reopen();
+    pub(crate) async fn reopen_log(&self) -> bool {
+        let reopened = self.levels.reopen().await;
         if let Err(failure) = &reopened {
             error!("cannot reopen the log file, the old one stays in use: {failure}");
         }
@@ -181,6 +181,8 @@ impl File {
             Checked::Usable(found, later) => (found.0, found.1, later),
             Checked::Removed(config) => return Ok(Applied::Removed(config)),
         };
+        let (me, new) = (self.me, config.clone());
+        let keys = blocking::run(move || conf::keys(&new, me)).await;
         let missing = missing_members(handle, &settings.node).await.join(" ");
         // With a corosync in the ring, waiting is useless: it drops them, and with them the ring, at once.
         if !missing.is_empty() && all && runs_ringwright(handle).await {
@@ -205,7 +207,7 @@ impl File {
         reconfigured.map_err(|refused| refused.to_string())?;
         self.network.replace(network);
         self.levels.set(&config.logging);
-        self.keys.replace(conf::keys(&config, self.me));
+        self.keys.replace(keys);
         self.config.replace(config);
         Ok(Applied::Now(later))
     }
@@ -226,7 +228,9 @@ impl File {
 
     async fn check_file(&self, handle: &Node) -> Result<Checked, String> {
         let name = self.path.display().to_string();
-        let text = std::fs::read(&self.path).map_err(|error| format!("{name}: {error}"))?;
+        let path = self.path.clone();
+        let text = blocking::run(move || std::fs::read(path)).await;
+        let text = text.map_err(|error| format!("{name}: {error}"))?;
         let new = ringwright_config::parse(&name, text);
         let (warnings, conflicts) = (warnings(&new), conflicts(&new));
         let new = new
@@ -241,7 +245,7 @@ impl File {
         resolved.map_err(|refused| errors(&refused))?;
         let moved = running.check_addresses(&config);
         moved.map_err(|refused| errors(&refused))?;
-        match from_conf::settings(&config, self.me) {
+        match settings(&config, self.me).await {
             Ok(settings) => {
                 check_floating(handle, &settings.node).await?;
                 let later = [warnings, needs_restart(&name, &later), conflicts];
@@ -270,6 +274,12 @@ impl File {
             Err(refused) => Err(refused.to_string()),
         }
     }
+}
+
+/// Returns the settings of node `me`, for which the key file is read.
+async fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
+    let config = config.clone();
+    blocking::run(move || from_conf::settings(&config, me)).await
 }
 
 /// Returns true if all members of the ring run this program.
@@ -344,18 +354,20 @@ async fn check_restart(
 ) -> Result<(), String> {
     let resolved = from_conf::resolve(&mut config).await;
     resolved.map_err(|refused| next_start(&errors(&refused)))?;
-    let settings = match from_conf::settings(&config, me) {
+    let settings = match settings(&config, me).await {
         Ok(settings) => settings,
         Err(ConfError::NotListed(_)) => return Ok(()),
         Err(error) => return Err(next_start(&format!("{}: {error}", config.file))),
     };
     let is_changed = |key: &str| changed.iter().any(|(changed, _)| *changed == key);
     if is_changed("system.state_dir") {
-        private_files::open_directory(&settings.state_dir)
+        blocking::run(move || private_files::open_directory(&settings.state_dir))
+            .await
             .map_err(|error| next_start(&error.to_string()))?;
     }
     if is_changed("logging.logfile") || is_changed("logging.to_logfile") {
-        log::open(&config.logging).map_err(|failure| next_start(&failure.to_string()))?;
+        let opened = blocking::run(move || log::open(&config.logging).map(drop)).await;
+        opened.map_err(|failure| next_start(&failure.to_string()))?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 
 mod answers;
 mod attributes;
+mod blocking;
 mod client;
 mod commands;
 mod conf;
@@ -17,7 +18,6 @@ mod log;
 mod map;
 mod peer;
 mod programs;
-mod rate_limit;
 mod reload;
 mod reload_results;
 mod scheduling;
@@ -30,7 +30,7 @@ mod watchdog;
 use std::io::Read;
 use std::process::ExitCode;
 use std::rc::Rc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ringwright::journal::Journal;
 use ringwright::{Driver, Ended, FileStore, StartError};
@@ -71,6 +71,12 @@ mod status {
     pub(crate) const KILLED: u8 = 255;
 }
 
+/// Time for which the end of the daemon waits for calls that other threads have begun, such as a write to a disk that hangs.
+const CALLS_WAIT: Duration = Duration::from_secs(5);
+
+/// Time that systemd has to stop the daemon after it has had the resources stopped. In between it stops other units that need the ring.
+const STOP_WAIT: Duration = Duration::from_mins(5);
+
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
     if address::is_guard() {
@@ -78,7 +84,14 @@ pub fn ringwrightd() -> ExitCode {
         return address::run_guard().map_or(ExitCode::from(status::FATAL), |()| ExitCode::SUCCESS);
     }
     address::enable_guard();
-    ringwright_term::run(|line: CommandLine| run(&line.options))
+    let _flush = log::FlushAtExit;
+    ringwright_term::run(|line: CommandLine| {
+        // `Failure::report` would wait for a blocked standard error.
+        run(&line.options).or_else(|failure| {
+            log::print(&format!("ringwright: {failure}"));
+            Ok(failure.status().into())
+        })
+    })
 }
 
 /// Runs a node until it leaves the ring.
@@ -87,8 +100,9 @@ fn run(options: &Options) -> Outcome {
         .enable_all()
         .build()
         .map_err(fatal)?;
-    let local = LocalSet::new();
-    match local.block_on(&runtime, start(options))? {
+    let ended = LocalSet::new().block_on(&runtime, start(options));
+    runtime.shutdown_timeout(CALLS_WAIT);
+    match ended? {
         Ended::Left | Ended::ConfigTooOld { .. } => Ok(ExitCode::SUCCESS),
         killed @ Ended::Killed { .. } => Err(Failure::with_status(status::KILLED, killed)),
         other => Err(Failure::with_status(status::FATAL, other)),
@@ -106,9 +120,8 @@ async fn start(options: &Options) -> Result<Ended, Failure> {
     // As in corosync, SIGUSR2 is ignored.
     let _ignored = signal(SignalKind::user_defined2()).map_err(fatal)?;
     let config = conf::read(&options.config)?;
-    let (levels, rate_limit) = log::start(&config.logging)?;
+    let levels = log::start(&config.logging)?;
     conf::warn_of_ignored(&config);
-    tokio::task::spawn_local(rate_limit.report());
     tokio::task::spawn_local(systemd::start());
     scheduling::apply(config.scheduling);
     descriptors::raise();

@@ -30,7 +30,7 @@ use crate::crypto_keys;
 use crate::map::Map;
 use crate::programs::Programs;
 use crate::reload_results::{MemberResults, Reloaded, common};
-use crate::{File, groups, peer};
+use crate::{File, groups, log, peer};
 
 /// Time limits for a client to send its request: normally, and when there are too many clients.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
@@ -386,6 +386,7 @@ impl Daemon {
                 rejected: counters.rejected,
                 too_long: counters.too_long,
                 unsent: counters.unsent,
+                log_lines: log::dropped(),
                 ..Dropped::default()
             },
             ..self.file.initial_status()

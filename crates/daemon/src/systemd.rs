@@ -7,12 +7,14 @@ use sd_notify::{NotifyState, notify, watchdog_enabled};
 use tokio::time::{sleep, timeout};
 use tracing::debug;
 
+use super::blocking;
+
 /// Time after which the daemon is reported as started even without a ring, such as while it waits for its address.
 const READY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends a notification, if systemd has started this daemon.
-fn send(state: NotifyState<'_>) {
-    if let Err(error) = notify(&[state]) {
+/// Sends a notification, if systemd has started this daemon. The call blocks while systemd doesn't read its socket.
+async fn send(state: NotifyState<'static>) {
+    if let Err(error) = blocking::run(move || notify(&[state])).await {
         debug!("cannot notify systemd: {error}");
     }
 }
@@ -20,20 +22,20 @@ fn send(state: NotifyState<'_>) {
 /// Reports the daemon as started after a while, whatever the node waits for.
 pub(super) async fn start() {
     sleep(READY_TIMEOUT).await;
-    send(NotifyState::Ready);
+    send(NotifyState::Ready).await;
 }
 
 /// Reports the daemon as started once the node is in a ring, then serves the watchdog according to the unit's `WatchdogSec`.
 pub(super) async fn follow(handle: &Node) {
     let in_ring = handle.until(|node| node.engine().is_synchronised());
     if let Ok(Ok(())) = timeout(READY_TIMEOUT, in_ring).await {
-        send(NotifyState::Ready);
+        send(NotifyState::Ready).await;
     }
     let Some(period) = watchdog_enabled() else {
         return;
     };
     while handle.counters().await.is_ok() {
-        send(NotifyState::Watchdog);
+        send(NotifyState::Watchdog).await;
         sleep(period / 3).await;
     }
 }

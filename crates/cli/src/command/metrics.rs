@@ -15,6 +15,7 @@ use hyper::{Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use ringwright_control::Request;
 use ringwright_control::client::Control;
+use ringwright_control::report::Status;
 use ringwright_term::Failure;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
@@ -113,11 +114,14 @@ impl Metrics {
             prefixes: vec!["stats.srp.".into()],
         };
         let resources = Request::Resources { wait_members: None };
+        let status = Request::Status { wait_members: None };
         let ask = || {
+            let status: Status = self.control.ask_within(&status, TIME_LIMIT)?;
             Ok::<_, Failure>(Snapshot {
                 quorum: self.control.ask_within(&Request::Quorum, TIME_LIMIT)?,
                 links: self.control.ask_within(&Request::Links, TIME_LIMIT)?,
                 stats: self.control.ask_within(&stats, TIME_LIMIT)?,
+                log_lines_dropped: status.dropped.log_lines,
                 resources: self.control.ask_within(&resources, TIME_LIMIT).ok(),
             })
         };

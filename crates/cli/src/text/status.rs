@@ -57,6 +57,13 @@ pub(crate) fn status(status: &Status) -> String {
             dropped.unsent
         ),
     );
+    if dropped.log_lines > 0 {
+        let lost = dropped.log_lines;
+        line(
+            "Log",
+            &format_args!("{lost} lines dropped: an output was blocked or failing"),
+        );
+    }
     for notice in &status.notices {
         line("Notice", notice);
     }

@@ -69,7 +69,7 @@ impl Session {
                 cfg::done(Done::Reload, code)
             }
             Request::ReopenLogs => {
-                let code = if daemon.file.reopen_log() {
+                let code = if daemon.file.reopen_log().await {
                     Code::Ok
                 } else {
                     Code::Access

@@ -3,6 +3,7 @@
 use ringwright_node::resource::{Action, ExitCode, Operation, Outcome};
 use tokio::process::Command;
 
+use super::blocking::on_disk;
 use super::environment::PATH;
 use super::log::AgentLog;
 use super::ocf::missing;
@@ -11,8 +12,9 @@ use super::paths::Paths;
 use super::process::run;
 
 /// Returns true if this host has the init script for an action's agent.
-pub(crate) fn exists(paths: &Paths, action: &Action) -> bool {
-    paths.init.join(&action.agent.kind).is_file()
+pub(crate) async fn exists(paths: &Paths, action: &Action) -> bool {
+    let path = paths.init.join(&action.agent.kind);
+    on_disk(move || path.is_file()).await
 }
 
 /// Carries out one action with an init script.
@@ -24,7 +26,7 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
         operation => return not_supported(operation, "an init script"),
     };
     let path = paths.init.join(&action.agent.kind);
-    if let Some(refused) = missing(&path) {
+    if let Some(refused) = missing(&path).await {
         return refused;
     }
     let mut command = Command::new(&path);

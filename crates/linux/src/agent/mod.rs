@@ -1,5 +1,6 @@
 //! Runs agents of all classes as external programs.
 
+mod blocking;
 mod environment;
 mod fence;
 mod log;
@@ -11,13 +12,19 @@ mod process;
 mod reload;
 mod systemd;
 
+use std::time::Duration;
+
 pub use paths::Paths;
 
 pub(crate) use fence::FenceAgents;
 pub(crate) use reload::Reloads;
 use ringwright_node::resource::{
-    Action, Class, ExitCode, FenceOperation, Fencing, Operation, Outcome,
+    Action, Class, Execution, ExitCode, FenceOperation, Fencing, Operation, Outcome,
 };
+use tokio::time::timeout;
+
+/// Time beyond an action's timeout after which its files count as unreadable. An agent that has started is killed well before.
+const DISK_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs an agent for one action. This takes at most a little longer than the action's timeout.
 pub(crate) async fn execute(
@@ -26,13 +33,26 @@ pub(crate) async fn execute(
     reloads: &Reloads,
     action: &Action,
 ) -> Outcome {
-    match action.agent.class {
-        Class::Ocf => ocf::execute(paths, reloads, action).await,
-        Class::Lsb => lsb::execute(paths, action).await,
-        Class::Service if lsb::exists(paths, action) => lsb::execute(paths, action).await,
-        Class::Systemd | Class::Service => systemd::execute(paths, action).await,
-        Class::Stonith => device(paths, fencers, action).await,
+    // A fence device may have to wait for its turn, and keeps its own time limits.
+    if action.agent.class == Class::Stonith {
+        return device(paths, fencers, action).await;
     }
+    let work = async {
+        match action.agent.class {
+            Class::Ocf => ocf::execute(paths, reloads, action).await,
+            Class::Lsb => lsb::execute(paths, action).await,
+            Class::Service if lsb::exists(paths, action).await => lsb::execute(paths, action).await,
+            _ => systemd::execute(paths, action).await,
+        }
+    };
+    let limit = action.timeout.saturating_add(DISK_GRACE);
+    timeout(limit, Box::pin(work)).await.unwrap_or_else(|_| {
+        let reason = "the disk with the agent's files does not answer";
+        Outcome {
+            took: limit,
+            ..Outcome::failed(Execution::TimedOut, ExitCode::Error, reason)
+        }
+    })
 }
 
 /// Fence devices don't run on a node: a device is started if it answers, and there is nothing to stop.

@@ -11,6 +11,7 @@ use tokio::process::Command;
 use tokio::time::Instant;
 use tracing::warn;
 
+use super::blocking::on_disk;
 use super::environment::{InvalidName, environment};
 use super::log::AgentLog;
 use super::outcome::outcome;
@@ -63,7 +64,7 @@ pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -
 
 async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Duration) -> Outcome {
     let path = script(paths, action);
-    if let Some(refused) = missing(&path) {
+    if let Some(refused) = missing(&path).await {
         return refused;
     }
     let variables = match environment(action, paths) {
@@ -73,7 +74,8 @@ async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Durat
             return Outcome::done(ExitCode::NotConfigured).because(&reason);
         }
     };
-    make_scratch(&paths.scratch);
+    let scratch = paths.scratch.clone();
+    on_disk(move || make_scratch(&scratch)).await;
     let mut command = Command::new(&path);
     command.arg(operation.name());
     command.env_clear().envs(variables).current_dir("/");
@@ -83,8 +85,9 @@ async fn call(paths: &Paths, action: &Action, operation: Operation, limit: Durat
 }
 
 /// Returns the reason why `path` can't be run, if there is one.
-pub(crate) fn missing(path: &Path) -> Option<Outcome> {
-    let (execution, code, problem) = match fs::metadata(path) {
+pub(crate) async fn missing(path: &Path) -> Option<Outcome> {
+    let script = path.to_owned();
+    let (execution, code, problem) = match on_disk(move || fs::metadata(script)).await {
         Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => (
             Execution::Error,
             ExitCode::InsufficientPrivileges,

@@ -12,6 +12,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::blocking::on_disk;
+
 /// Time that a program has to exit after SIGTERM before it gets SIGKILL, and after SIGKILL before we stop waiting for it.
 const GRACE: Duration = Duration::from_secs(1);
 
@@ -67,11 +69,17 @@ pub(crate) async fn run(
         took: start.elapsed(),
     };
     let (mut stdout, mut stderr) = (Output::default(), Output::default());
-    let mut child = match command.spawn() {
-        Ok(child) => child,
-        Err(error) => return finished(Termination::NotStarted(error), &stdout, &stderr),
+    // Starting a program waits until the kernel has read it. A program that only starts after the timeout is killed with its `Group`.
+    let spawn = on_disk(move || {
+        command
+            .spawn()
+            .map(|child| (Group::from_child(&child), child))
+    });
+    let (mut group, mut child) = match timeout_at(start + limit, spawn).await {
+        Ok(Ok(started)) => started,
+        Ok(Err(error)) => return finished(Termination::NotStarted(error), &stdout, &stderr),
+        Err(_elapsed) => return finished(Termination::TimedOut, &stdout, &stderr),
     };
-    let mut group = Group::from_child(&child);
     let (out, err, into) = (child.stdout.take(), child.stderr.take(), child.stdin.take());
     let feed = async {
         if let Some(mut into) = into {

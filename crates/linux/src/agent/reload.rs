@@ -12,6 +12,8 @@ use std::time::SystemTime;
 use ringwright_cib::agent::MetaData;
 use ringwright_node::resource::Operation;
 
+use super::blocking::on_disk;
+
 /// An agent's way to reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reload {
@@ -56,7 +58,8 @@ impl Reloads {
         script: &Path,
         describe: impl Future<Output = Option<MetaData>>,
     ) -> Option<Reload> {
-        let changed = fs::metadata(script).and_then(|it| it.modified()).ok();
+        let path = script.to_owned();
+        let changed = on_disk(move || fs::metadata(path)?.modified()).await.ok();
         if let Some((_, reload)) = self.known().get(script).filter(|(at, _)| *at == changed) {
             return reload.clone();
         }

@@ -49,7 +49,9 @@ impl FenceAgents {
             let reason = format!("invalid fence agent name '{}'", request.agent);
             return Outcome::done(ExitCode::NotConfigured).because(&reason);
         }
-        if let Some(refused) = missing(&paths.fence.join(&request.agent)) {
+        // If the disk hangs, the attempt to start the agent times out as well, and is reported.
+        let path = paths.fence.join(&request.agent);
+        if let Ok(Some(refused)) = timeout(request.timeout, missing(&path)).await {
             return refused;
         }
         let start = Instant::now();
