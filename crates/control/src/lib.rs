@@ -84,6 +84,8 @@ pub enum Request {
     PlacedCib,
     /// Changes the shared state; returns the new version as text once every member has stored it.
     Change(resources::Change),
+    /// Stops this node's resources ahead of a stop of the daemon, and answers once the node could leave.
+    StopResources,
     /// Reports [`resources::DescribedEvent`]s until the client hangs up.
     ResourceEvents,
     /// Takes one [`report::Payload`] per line until the client shuts down its side; returns the number of delivered messages.

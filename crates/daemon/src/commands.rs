@@ -15,7 +15,8 @@ use tracing::warn;
 pub(crate) fn paths(control: &Path) -> Paths {
     let directory = control.with_extension("agents");
     match link(&directory) {
-        Ok(()) => Paths {
+        Ok(program) => Paths {
+            program: Some(program),
             commands: Some(directory),
             control: Some(control.to_owned()),
             ..Paths::default()
@@ -30,7 +31,8 @@ pub(crate) fn paths(control: &Path) -> Paths {
     }
 }
 
-fn link(directory: &Path) -> io::Result<()> {
+/// Fills the directory with links, and returns the program that they lead to.
+fn link(directory: &Path) -> io::Result<PathBuf> {
     let program: PathBuf = env::current_exe()?.with_file_name("ringwright");
     fs::metadata(&program)?;
     ensure_directory(directory)?;
@@ -41,7 +43,7 @@ fn link(directory: &Path) -> io::Result<()> {
             _ => symlink(&program, &link)?,
         }
     }
-    Ok(())
+    Ok(program)
 }
 
 /// Creates the directory. An existing one must be writable by this user only, since agents run its contents as root.

@@ -22,7 +22,6 @@ mod reload;
 mod reload_results;
 mod scheduling;
 mod server;
-mod syslog;
 mod systemd;
 mod unplugged;
 mod watchdog;
@@ -173,6 +172,10 @@ async fn run_nodes(
         {
             NodeExit::Ended(ended) => return Ok(ended),
             NodeExit::Removed(new) => config = *new,
+            NodeExit::StopCancelled => {
+                let why = "the resources were stopped, but no stop of the daemon followed: it needs a restart to run them again";
+                return Err(Failure::with_status(status::FATAL, why));
+            }
         }
         first = false;
     }
@@ -213,6 +216,8 @@ enum NodeExit {
     Ended(Ended),
     /// This file no longer lists the node.
     Removed(Box<Config>),
+    /// The resources were stopped for a stop of the daemon that never came. The daemon fails, so that systemd starts it again.
+    StopCancelled,
 }
 
 async fn run_node(
@@ -272,7 +277,9 @@ async fn run_node(
         feeder.abort();
         if matches!(
             exit,
-            NodeExit::Removed(_) | NodeExit::Ended(Ended::Left | Ended::ConfigTooOld { .. })
+            NodeExit::Removed(_)
+                | NodeExit::StopCancelled
+                | NodeExit::Ended(Ended::Left | Ended::ConfigTooOld { .. })
         ) {
             watchdog.disarm();
         }
@@ -368,21 +375,27 @@ async fn run_until_end(
             systemd::follow(&answering.handle)
         )
     });
-    let removed = tokio::select! {
+    let stop_cancelled = async {
+        daemon.resources_stopped.notified().await;
+        tokio::time::sleep(STOP_WAIT).await;
+    };
+    // What follows a clean leave, unless the daemon just exits.
+    let sequel = tokio::select! {
         ended = handle.ended() => return NodeExit::Ended(ended),
         () = stop.requested() => None,
         () = shutdown.notified() => None,
-        config = reload::follow(&daemon, hangups) => Some(config),
+        config = reload::follow(&daemon, hangups) => Some(NodeExit::Removed(config)),
+        () = stop_cancelled => Some(NodeExit::StopCancelled),
     };
     let leaves = handle.leave();
     tokio::pin!(leaves);
     let ended = tokio::select! {
-        ended = &mut leaves => match (ended, removed) {
-            (Ended::Left, Some(config)) => NodeExit::Removed(config),
+        ended = &mut leaves => match (ended, sequel) {
+            (Ended::Left, Some(sequel)) => sequel,
             (ended, _) => NodeExit::Ended(ended),
         },
         // A signal while the node is leaving for another reason terminates the daemon.
-        () = stop.requested(), if removed.is_some() => NodeExit::Ended(leaves.await),
+        () = stop.requested(), if sequel.is_some() => NodeExit::Ended(leaves.await),
     };
     clients.abort();
     programs.abort();

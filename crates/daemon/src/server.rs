@@ -17,10 +17,10 @@ use ringwright_node::manager::{self, ChangeError, Manager};
 use ringwright_node::{GroupName, QuorumCall, Rejected};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 use tokio::task;
 use tokio::time::{sleep, timeout};
-use tracing::{debug, warn};
+use tracing::{debug, info, warn};
 
 use crate::answers::{resources, ring, stats};
 use crate::attributes::{Attributes, Setting};
@@ -59,6 +59,8 @@ pub(crate) struct Daemon {
     reloads: RefCell<Vec<oneshot::Sender<Reloaded>>>,
     /// Counts the clients that follow events; each has a clone.
     followers: Rc<()>,
+    /// Notified when the resources have stopped ahead of the daemon's own stop.
+    pub(crate) resources_stopped: Notify,
 }
 
 /// Binds the control socket, replacing an existing one. The caller must ensure that no other daemon is listening.
@@ -189,6 +191,7 @@ impl Daemon {
             programs: Rc::default(),
             reloads: RefCell::default(),
             followers: Rc::default(),
+            resources_stopped: Notify::new(),
         }
     }
 
@@ -334,10 +337,21 @@ impl Daemon {
                 client.answer(&cib.await).await
             }
             Request::Change(change) => client.answer(&self.change(change).await).await,
+            Request::StopResources => client.answer(&self.stop_resources().await).await,
             Request::ResourceEvents => self.follow(client).await,
             Request::Watch { group } => groups::watch(&self.handle, &group, client).await,
             Request::Send { group } => groups::send(&self.handle, &group, client).await,
         }
+    }
+
+    /// Stops this node's resources as for a leave, but stays in the ring.
+    async fn stop_resources(&self) -> Answer<()> {
+        info!("stopping this node's resources, as the daemon is about to be stopped");
+        let stopped = self.handle.stop_resources().await;
+        if stopped.is_ok() {
+            self.resources_stopped.notify_one();
+        }
+        answered(stopped)
     }
 
     /// Changes resources, unless Pacemaker manages them.

@@ -6,3 +6,4 @@ mod journal;
 mod limits;
 mod resources;
 mod start;
+mod systemd;

@@ -86,6 +86,8 @@ pub enum Input {
     Resource(manager::Input),
     /// This node leaves cleanly: leaderships are given up, resources are stopped and pending messages sent. [`Output::Left`] is the last output.
     Leave,
+    /// The resources are stopped as for [`Input::Leave`], but the node stays in the ring until that follows. It runs no resources again.
+    StopResources,
 }
 
 /// An action for the caller to carry out, in order. Exhaustive, so that unhandled new variants fail to compile.

@@ -174,6 +174,8 @@ impl Node {
                 self.outputs.extend(answer.map(Output::Resource));
                 return Ok(());
             }
+            // Without a manager, there are no resources.
+            Input::StopResources => return Ok(()),
             Input::Leave => totem::Input::Leave,
             Input::Datagram(datagram) => totem::Input::Datagram(datagram),
             Input::LinkHint(sign) => totem::Input::LinkHint(sign),

@@ -356,6 +356,23 @@ impl Node {
         self.request(Control::Statistics(reply), answer).await
     }
 
+    /// Stops this node's resources as [`Node::leave`] does, and waits until the node could leave. It stays in the ring for the programs
+    /// that still need it, but runs no resources again.
+    ///
+    /// If the future is dropped, the resources are either all stopped, or stay as they were.
+    ///
+    /// # Errors
+    /// [`Refused::NotStarted`] before the node has started; [`Refused::Ended`] if the node has ended.
+    #[cfg(feature = "resources")]
+    pub async fn stop_resources(&self) -> Result<(), Refused> {
+        self.call(Input::StopResources).await?;
+        self.until(|node| {
+            node.manager()
+                .is_none_or(ringwright_node::manager::Manager::can_leave)
+        })
+        .await
+    }
+
     /// Leaves the cluster cleanly and waits for the end: pending messages are sent first, and the other nodes form their next
     /// ring at once. This node's terms end at once, so stop their work first; other nodes take over without waiting for a lease.
     ///

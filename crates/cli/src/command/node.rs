@@ -8,6 +8,8 @@ use clap::{Args, Subcommand};
 use ringwright_cib::edit::node::{Switch, Values, set, switch};
 use ringwright_cib::edit::pairs;
 use ringwright_cib::{self as cib, Cib, NvSet};
+use ringwright_control::Request;
+use ringwright_control::client::Control;
 use ringwright_control::daemon::{EXIT_STATUSES, Options};
 use ringwright_term::Failure;
 
@@ -69,6 +71,9 @@ enum Command {
     /// Set or show the capacities of nodes, for `placement-strategy`
     #[command(after_help = "Example:\n  ringwright node utilization primary memory=65536")]
     Utilization(ValueArgs),
+    /// Stop this node's resources ahead of the daemon; `ringwright-resources.service` runs this
+    #[command(hide = true, after_help = "Example:\n  ringwright node stop-resources")]
+    StopResources(Control),
 }
 
 #[derive(Debug, Args)]
@@ -132,6 +137,10 @@ impl Command {
             Self::Unmaintenance(nodes) => (nodes, Switch::Maintenance, false),
             Self::Attribute(given) => return given.run(Values::Attributes),
             Self::Utilization(given) => return given.run(Values::Utilization),
+            Self::StopResources(control) => {
+                control.ask::<()>(&Request::StopResources)?;
+                return Ok(ExitCode::SUCCESS);
+            }
         };
         let NodeArgs {
             mut names,

@@ -13,6 +13,8 @@ pub struct Paths {
     pub commands: Option<PathBuf>,
     /// The control socket that these commands use, `RINGWRIGHT_CONTROL`. None by default.
     pub control: Option<PathBuf>,
+    /// The program `ringwright`, with which systemd has the resources stopped through `control`. None by default.
+    pub program: Option<PathBuf>,
     /// Fence agents, `/usr/sbin`.
     pub fence: PathBuf,
     /// Init scripts, `/etc/init.d`.
@@ -28,6 +30,7 @@ impl Default for Paths {
             scratch: "/run/resource-agents".into(),
             commands: None,
             control: None,
+            program: None,
             fence: "/usr/sbin".into(),
             init: "/etc/init.d".into(),
             systemd: "/run/systemd".into(),

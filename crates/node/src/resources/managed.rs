@@ -23,6 +23,8 @@ pub(crate) struct Managed {
     has_services: bool,
     /// True if the ring knows that both halves of a split would start the manager's addresses.
     may_split: bool,
+    /// True if the node was told to leave the ring, and not only to stop its resources.
+    leaves_ring: bool,
 }
 
 impl Managed {
@@ -83,6 +85,7 @@ impl ResourceManager for Managed {
             manager: Manager::new(settings, config.me(), config, config.timing(), now),
             has_services: false,
             may_split: false,
+            leaves_ring: false,
         })
     }
 
@@ -109,7 +112,11 @@ impl ResourceManager for Managed {
         match input {
             Input::Resource(input) => manager.handle_input(now, input),
             // The node stays in the ring until its resources have stopped.
-            Input::Leave => manager.leave(now),
+            Input::Leave => {
+                self.leaves_ring = true;
+                manager.leave(now);
+            }
+            Input::StopResources => manager.leave(now),
             // Lease renewals travel beside the ring.
             Input::Datagram(datagram) if manager.on_datagram(now, &datagram, engine.ring()) => {}
             Input::Timeout => {
@@ -183,7 +190,7 @@ impl ResourceManager for Managed {
     }
 
     fn finish_leaving(&mut self) -> bool {
-        let can_leave = self.manager.can_leave();
+        let can_leave = self.leaves_ring && self.manager.can_leave();
         if can_leave {
             self.manager.finish_leaving();
         }

@@ -68,6 +68,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
         Input::Reconfigure(config) => EntryBody::new("config", reconfigured(config)),
         Input::Resource(input) => resource::describe(input),
         Input::Leave => EntryBody::new("leaving", "is asked to leave"),
+        Input::StopResources => EntryBody::new("leaving", "is asked to stop its resources"),
     }
 }
 

@@ -11,6 +11,7 @@ use tracing::warn;
 
 use self::bus::{Refusal, Systemd, Unit};
 use self::drop_in::DropIn;
+use super::blocking::on_disk;
 use super::outcome::not_supported;
 use super::paths::Paths;
 
@@ -44,15 +45,15 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     let bus = paths.systemd.with_file_name("dbus/system_bus_socket");
     for (path, reason) in [
         (
-            &paths.systemd.join("system"),
+            paths.systemd.join("system"),
             "systemd is not running on this host",
         ),
         (
-            &bus,
+            bus.clone(),
             "this host has no system bus, over which systemd is called: install dbus",
         ),
     ] {
-        if !path.exists() {
+        if !on_disk(move || path.exists()).await {
             return Outcome::failed(Execution::NotInstalled, ExitCode::NotInstalled, reason);
         }
     }
@@ -60,7 +61,7 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     let mut systemd = Systemd::at(&bus);
     let work = async {
         let unit = systemd.unit(&name).await?;
-        let drop_in = DropIn::of(&paths.systemd, &unit.id);
+        let drop_in = DropIn::of(paths, &unit.id);
         match action.operation {
             Operation::Start => start(&mut systemd, unit, &drop_in).await,
             Operation::Stop => stop(&mut systemd, &unit, &drop_in).await,
@@ -125,8 +126,13 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
 }
 
 async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
-    // While the host shuts down, the drop-in makes the unit's stop wait for this daemon's, which waits for the unit.
-    let is_released = match drop_in.remove() {
+    // A restart of the daemon also restarts the units that require it. That job would run as soon as the drop-in is gone, so a stop
+    // takes its place first. A refusal shows again below.
+    if !unit.is_settled() {
+        let _ = systemd.queue("StopUnit", &unit.id, "replace").await;
+    }
+    // While the daemon or the host is stopped, the drop-in makes the unit's stop wait for the cluster, which waits for the unit.
+    let is_released = match drop_in.remove().await {
         Ok(false) => true,
         Ok(true) => systemd.reload().await.is_ok(),
         Err(_) => false,
@@ -172,15 +178,25 @@ async fn monitor(
 
 /// Writes the drop-in. Without it the unit still runs, so a failure is only logged.
 async fn take_charge(systemd: &mut Systemd, drop_in: &DropIn) {
-    let loaded = match drop_in.write() {
+    let loaded = match drop_in.write().await {
         Ok(false) => Ok(()),
-        Ok(true) => systemd.reload().await.map_err(|it| it.to_string()),
+        Ok(true) => load(systemd, drop_in).await.map_err(|it| it.to_string()),
         Err(error) => Err(error.to_string()),
     };
     if let Err(why) = loaded {
         warn!(
             "{drop_in}: {why}; systemd may restart this unit unnoticed, and stop it too early at a shutdown"
         );
+    }
+}
+
+/// Puts a drop-in into effect.
+async fn load(systemd: &mut Systemd, drop_in: &DropIn) -> Result<(), Refusal> {
+    systemd.reload().await?;
+    match drop_in.needed_unit() {
+        // The mode `replace` would cancel a stop of that unit that has already been ordered.
+        Some(unit) => systemd.queue("StartUnit", unit, "fail").await,
+        None => Ok(()),
     }
 }
 
