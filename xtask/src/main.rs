@@ -34,6 +34,10 @@ const TASKS: &[(&str, &str)] = &[
         "features",
         "lint each crate with each of its features alone",
     ),
+    (
+        "first-cluster",
+        "follow docs/operating/first-cluster.md line by line on hosts with systemd",
+    ),
     ("fuzz", "run each fuzz target from its corpus; TIMES"),
     (
         "idle",
@@ -128,6 +132,7 @@ const LONG: &[&str] = &[
     "xtask/sanitize",
     "xtask/lab",
     "xtask/installed",
+    "xtask/first-cluster",
     "xtask/watchdog",
     "env RINGWRIGHT_ROUNDS=200 xtask/lab links_and_nodes_fail_under_load",
     "cargo build --workspace --release --locked",
