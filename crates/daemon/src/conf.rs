@@ -42,7 +42,7 @@ pub(super) fn read(path: &Path) -> Result<Config, Failure> {
     let parsed = ringwright_config::parse(&name, text.clone());
     let source = source(&text);
     for found in &parsed.diagnostics {
-        log::print(&diagnostic(&source, found).to_string());
+        log::print(&diagnostic(&source, found));
     }
     let is_quorum_only = parsed
         .diagnostics

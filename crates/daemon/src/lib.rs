@@ -157,7 +157,7 @@ async fn run_nodes(
         if let Some(client) = reloading {
             server::confirm_reload(client).await;
         }
-        match run_node(
+        match Box::pin(run_node(
             options,
             found,
             interfaces.clone(),
@@ -167,7 +167,7 @@ async fn run_nodes(
                 stop: &mut stop,
             },
             levels,
-        )
+        ))
         .await?
         {
             NodeExit::Ended(ended) => return Ok(ended),

@@ -114,14 +114,14 @@ impl Metrics {
             prefixes: vec!["stats.srp.".into()],
         };
         let resources = Request::Resources { wait_members: None };
-        let status = Request::Status { wait_members: None };
+        let overview = Request::Status { wait_members: None };
         let ask = || {
-            let status: Status = self.control.ask_within(&status, TIME_LIMIT)?;
+            let Status { dropped, .. } = self.control.ask_within(&overview, TIME_LIMIT)?;
             Ok::<_, Failure>(Snapshot {
                 quorum: self.control.ask_within(&Request::Quorum, TIME_LIMIT)?,
                 links: self.control.ask_within(&Request::Links, TIME_LIMIT)?,
                 stats: self.control.ask_within(&stats, TIME_LIMIT)?,
-                log_lines_dropped: status.dropped.log_lines,
+                log_lines_dropped: dropped.log_lines,
                 resources: self.control.ask_within(&resources, TIME_LIMIT).ok(),
             })
         };

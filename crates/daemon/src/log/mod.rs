@@ -9,10 +9,11 @@ mod rate_limit;
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fs::{File, OpenOptions};
 use std::sync::OnceLock;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use ringwright_config::{Debug, Logging};
 use ringwright_term::Failure;
+use tokio::time::Instant;
 use tracing::error;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt;
@@ -163,7 +164,7 @@ pub(super) fn dropped() -> u64 {
 fn flush(limit: Duration) {
     let deadline = Instant::now() + limit;
     for queue in queues() {
-        queue.flush(deadline);
+        queue.flush(deadline.saturating_duration_since(Instant::now()));
     }
 }
 

@@ -1,21 +1,18 @@
 //! Hands log lines to a thread that writes them, so that no caller waits for a disk or a reader.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Condvar, Mutex};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use tracing::{Level, Metadata};
 use tracing_subscriber::fmt::MakeWriter;
 
 /// Maximum size of the lines that wait for one output: about 7,000 ordinary lines.
 const BYTES_MAX: usize = 1 << 20;
-
-/// Pause between two looks at a queue that is expected to become empty.
-const PAUSE: Duration = Duration::from_millis(1);
 
 /// One line of the log.
 #[derive(Debug)]
@@ -45,7 +42,7 @@ pub(super) trait Output: Send + 'static {
     }
 }
 
-/// The counters that callers and the writing thread share. They are atomic, so a caller takes no lock that the writer could hold.
+/// The counters that callers and the writing thread share. They are atomic, so logging takes no lock that the writer could hold.
 #[derive(Debug, Default)]
 struct Counters {
     /// The size of the lines that are queued or being written.
@@ -54,6 +51,10 @@ struct Counters {
     refused: AtomicU64,
     /// All lines that found the queue full, or could not be written.
     dropped: AtomicU64,
+    /// Notified when `bytes` has fallen to zero.
+    emptied: Condvar,
+    /// The lock of `emptied`.
+    waiting: Mutex<()>,
 }
 
 /// The queue of one output. Clones refer to the same queue.
@@ -96,10 +97,16 @@ impl Queue {
         self.counters.dropped.load(SeqCst)
     }
 
-    /// Waits until all queued lines are written, but not beyond `deadline`.
-    pub(super) fn flush(&self, deadline: Instant) {
-        while self.counters.bytes.load(SeqCst) > 0 && Instant::now() < deadline {
-            thread::sleep(PAUSE);
+    /// Waits until all queued lines are written, but no longer than `limit`.
+    pub(super) fn flush(&self, limit: Duration) {
+        let counters = &self.counters;
+        if let Ok(waiting) = counters.waiting.lock() {
+            let has_lines = |(): &mut ()| counters.bytes.load(SeqCst) > 0;
+            drop(
+                counters
+                    .emptied
+                    .wait_timeout_while(waiting, limit, has_lines),
+            );
         }
     }
 }
@@ -119,7 +126,11 @@ fn write_all(queued: &Receiver<(u64, Line)>, counters: &Counters, mut output: im
             unreported += counters.refused.swap(0, SeqCst);
             report(&mut output, &mut unreported, SystemTime::now());
         }
-        counters.bytes.fetch_sub(line.size(), SeqCst);
+        if counters.bytes.fetch_sub(line.size(), SeqCst) == line.size() {
+            // With the lock, the notification can't fall between a waiter's look at `bytes` and its wait.
+            let _waiting = counters.waiting.lock();
+            counters.emptied.notify_all();
+        }
     }
 }
 
@@ -212,7 +223,7 @@ mod tests {
     #[test]
     fn a_blocked_output_keeps_the_first_lines_and_then_reports_the_rest() {
         let (queue, written) = overflowed();
-        queue.flush(Instant::now() + PAUSE);
+        queue.flush(Duration::from_millis(1));
         drop(queue);
         let written: Vec<_> = written.iter().collect();
         let starts: String = written.iter().map(|line| &line[..1]).collect();
@@ -226,6 +237,17 @@ mod tests {
         drop(queue);
         let last: Vec<_> = written.iter().skip(3).collect();
         assert_eq!(last, [warning(7), "short".into()]);
+    }
+
+    #[test]
+    fn a_flush_returns_when_all_lines_are_written() {
+        let (output, written) = channel();
+        let queue = Queue::start("log", (0, output)).unwrap();
+        for number in 0..1000 {
+            queue.push(None, number.to_string());
+        }
+        queue.flush(Duration::from_hours(1));
+        assert_eq!(written.try_iter().count(), 1000);
     }
 
     #[test]
