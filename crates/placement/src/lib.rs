@@ -30,6 +30,8 @@ mod summary;
 #[doc = include_str!("../../../docs/embedding/placement.md")]
 struct Guide;
 
+#[doc(hidden)]
+pub use constraint::matches_pattern;
 pub use constraint::{IneffectiveConstraint, ineffective_constraints};
 pub use graph::{Graph, Instructions, Step};
 pub use overview::{NodeOverview, Overview, ResourceKind, ResourceOverview, overview};

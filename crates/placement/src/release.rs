@@ -140,6 +140,11 @@ impl Release {
         self.is_3()
     }
 
+    /// Fail counts that name an operation are read whatever the document's feature set is.
+    pub(crate) fn always_counts_by_operation(self) -> bool {
+        self.is_3()
+    }
+
     /// A degraded result is a success for every operation, not only for monitors.
     pub(crate) fn any_result_may_be_degraded(self) -> bool {
         self.is_3()

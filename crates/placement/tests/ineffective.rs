@@ -172,3 +172,15 @@ fn other_members_of_a_set_still_apply() {
         ["c: no resource is called ipp; the other members are not affected"]
     );
 }
+
+#[test]
+fn a_pattern_with_perls_digit_class_is_explained() {
+    let mut by_pattern = location("ip").set("rsc-pattern", r"i\d*p\d");
+    by_pattern.attrs.remove("rsc");
+    assert_eq!(
+        reasons(&with(by_pattern)),
+        [
+            r"c has no effect: no resource matches i\d*p\d, where \d is the letter d; a digit is [0-9]"
+        ]
+    );
+}

@@ -43,7 +43,12 @@ impl Cluster<'_> {
         let start_notify = self.notify_boundaries(rsc, "start", Some(start), Some(started));
         let stop = self.collective(rsc, "stop", !pending.stopping, true);
         let stopped = self.collective(rsc, "stopped", !pending.stopping, true);
-        self.actions[stop].migrate_runnable = true;
+        // An instance that moves or restarts is away for a while, so the resources ordered after the clone restart instead of migrating.
+        self.actions[stop].migrate_runnable = !instances.iter().any(|instance| {
+            let mut own = PendingActions::default();
+            self.collect_pending(*instance, &mut own);
+            own.stopping && own.starting
+        });
         let stop_notify = self.notify_boundaries(rsc, "stop", Some(stop), Some(stopped));
         if let (Some(up), Some(down)) = (start_notify, stop_notify) {
             self.order_maybe(down.post_done, up.pre, OrderFlags::OPTIONAL);

@@ -5,6 +5,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
+use super::pattern::{compile, perl_escape};
 use crate::arena::RscId;
 use crate::cib::value::{parse_bool, parse_score};
 use crate::cib::{self, Cib, Constraint, Expression, INFINITY, ResourceSet, Rule, Text};
@@ -189,16 +190,20 @@ impl Cluster<'_> {
             return Some(explanation);
         }
         if let Some(pattern) = l.attrs.get("rsc-pattern") {
-            let Ok(regex) = regex::Regex::new(pattern.trim_start_matches('!')) else {
-                return Some(Explanation::permanent(format!(
-                    "{pattern} is not a valid regular expression"
-                )));
+            let regex = match compile(pattern.strip_prefix('!').unwrap_or(pattern)) {
+                Ok(regex) => regex,
+                Err(why) => return Some(Explanation::permanent(format!("{pattern} {why}"))),
             };
             let inverted = pattern.starts_with('!');
             let mut ids = self.top.iter().map(|rsc| &self.rscs[*rsc].id);
             if !ids.any(|id| regex.is_match(id) != inverted) {
+                let hint = match perl_escape(pattern) {
+                    Some('d') => ", where \\d is the letter d; a digit is [0-9]".to_string(),
+                    Some(letter) => format!(", where \\{letter} is the letter {letter}"),
+                    None => String::new(),
+                };
                 return Some(Explanation::permanent(format!(
-                    "no resource matches {pattern}"
+                    "no resource matches {pattern}{hint}"
                 )));
             }
         }

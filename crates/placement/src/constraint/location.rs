@@ -60,7 +60,7 @@ impl Cluster<'_> {
             Some(p) => (p, true),
             None => (pattern, false),
         };
-        let Ok(regex) = regex::Regex::new(pattern) else {
+        let Ok(regex) = super::pattern::compile(pattern) else {
             return;
         };
         for rsc in self.top.clone() {

@@ -4,6 +4,7 @@ mod colocation;
 mod ineffective;
 mod location;
 mod order;
+mod pattern;
 mod ticket;
 
 use alloc::vec;
@@ -13,6 +14,7 @@ use crate::arena::RscId;
 use crate::cib::{Attrs, Constraint, Resource, ResourceSet, Text};
 use crate::state::Cluster;
 pub use ineffective::{IneffectiveConstraint, ineffective_constraints};
+pub use pattern::matches_pattern;
 
 impl Cluster<'_> {
     /// Unpacks constraints in document order, which determines what is created first.

@@ -112,8 +112,8 @@ impl Graph {
         circle
     }
 
-    /// Returns the steps that Pacemaker never carries out, as they wait for each other, for an action that can't run, or for such a step.
-    /// It makes the same plan again and again.
+    /// Returns the steps that Pacemaker doesn't carry out, as they wait for each other, for an action that can't run, or for such a step.
+    /// It carries out the other steps and plans again; the next plan may get stuck as well, or not.
     pub fn stuck(&self) -> Vec<usize> {
         let places = self.places();
         let mut stuck = alloc::vec![false; self.steps.len()];
@@ -222,7 +222,8 @@ impl Cluster<'_> {
         if let Some(rsc) = a.rsc {
             let recurring = a.interval_ms != 0;
             let r = &self.rscs[rsc];
-            if !r.managed && !a.pseudo && !recurring && !a.is("monitor") && !a.is("cancel") {
+            // This includes the pseudo actions of an unmanaged group or clone, which a managed member then waits for in vain.
+            if !r.managed && !recurring && !a.is("monitor") && !a.is("cancel") {
                 return false;
             }
         }

@@ -212,10 +212,7 @@ impl Cluster<'_> {
         if f == t || !self.rscs[f].is_collective() || !self.rscs[t].is_collective() {
             return false;
         }
-        let down = matches!(
-            &*self.actions[first].task,
-            "stop" | "demote" | "stopped" | "demoted"
-        );
+        let down = matches!(&*self.actions[then].task, "stop" | "demote");
         let decides = if down { f } else { t };
         crate::cib::value::is_true(self.rscs[decides].meta("interleave"))
     }
@@ -266,11 +263,8 @@ impl Cluster<'_> {
                 flags: self.flags(a, node),
                 ..effect
             };
-            let step = self.update_part(step, next);
-            changed.merge(step);
-            if step.first {
-                self.revisit(a, next);
-            }
+            // Pacemaker doesn't follow up a change of the partner's action, so a migration that it has already settled stays one.
+            changed.merge(self.update_part(step, next));
         }
         changed
     }

@@ -72,8 +72,8 @@ fn compare(left: Option<&str>, right: Option<&str>, kind: Kind) -> Ordering {
             (Some(a), Some(b)) => a.cmp(&b),
             _ => fold(l, r),
         },
-        Kind::Number => match (l.trim().parse::<f64>(), r.trim().parse::<f64>()) {
-            (Ok(a), Ok(b)) => a.partial_cmp(&b).unwrap_or(Ordering::Equal),
+        Kind::Number => match (number(l), number(r)) {
+            (Some(a), Some(b)) => a.partial_cmp(&b).unwrap_or(Ordering::Equal),
             _ => fold(l, r),
         },
         Kind::Version => versions(l, r),
@@ -81,8 +81,19 @@ fn compare(left: Option<&str>, right: Option<&str>, kind: Kind) -> Ordering {
     }
 }
 
+/// Parses the integer that a text begins with, as C's `strtoll` does: `1.9` and `1kg` are 1. `None` if there is none, or it overflows.
 fn integer(s: &str) -> Option<i64> {
-    s.trim().parse().ok()
+    let s = s.trim_start();
+    let digits = s.strip_prefix(['+', '-']).unwrap_or(s);
+    let rest = digits.trim_start_matches(|c: char| c.is_ascii_digit());
+    s[..s.len() - rest.len()].parse().ok()
+}
+
+/// Parses the decimal number that a text begins with, as C's `strtod` does: `1.5kg` is 1.5.
+fn number(s: &str) -> Option<f64> {
+    let s = s.trim_start();
+    let mut ends = (1..=s.len()).rev();
+    ends.find_map(|end| s.get(..end)?.parse().ok())
 }
 
 fn fold(l: &str, r: &str) -> Ordering {
@@ -94,9 +105,9 @@ fn fold(l: &str, r: &str) -> Ordering {
     lower(l).cmp(&lower(r))
 }
 
-/// Compares versions part by part as numbers; a missing part is less.
+/// Compares versions part by part as numbers; a missing part is 0.
 pub(crate) fn versions(l: &str, r: &str) -> Ordering {
-    let part = |s: Option<&str>| s.map_or(-1, crate::cib::value::leading_integer);
+    let part = |s: Option<&str>| s.map_or(0, crate::cib::value::leading_integer);
     let (mut a, mut b) = (l.split('.'), r.split('.'));
     loop {
         let (x, y) = (a.next(), b.next());

@@ -107,6 +107,8 @@ impl<'a> Cluster<'a> {
             node: None,
         };
         if let (Some(child), Some(clone)) = (child, clone) {
+            // A replica's node has no capacity: what the resource inside needs is taken from the host of its container.
+            self.rscs[container].utilization = core::mem::take(&mut self.rscs[child].utilization);
             let node = self.bundle_node(&layout.node(number));
             let container_id = self.rscs[container].id.clone();
             let remote = self.unpack_part(bundle, layout.connection(number, &container_id));

@@ -76,7 +76,7 @@ impl<'a> Cluster<'a> {
     }
 
     /// Returns true if a key names the resource: `PREFIX` NAME [`:N`] `#OPERATION_INTERVAL`. Before Pacemaker 1.1.17 the key had no
-    /// operation; in a newer configuration such a key is ignored.
+    /// operation. The document's feature set says which of the two forms counts.
     fn names_resource(&self, rsc: RscId, key: &str, prefix: &str, name: &str) -> bool {
         let Some(rest) = key.strip_prefix(prefix).and_then(|k| k.strip_prefix(name)) else {
             return false;
@@ -92,6 +92,9 @@ impl<'a> Cluster<'a> {
         if rest.is_empty() {
             return self.config.counts_by_resource;
         }
+        if self.config.counts_by_resource && !self.rules.always_counts_by_operation() {
+            return false;
+        }
         let operation = rest.strip_prefix('#').and_then(|r| r.rsplit_once('_'));
         operation.is_some_and(|(name, interval)| {
             !name.is_empty() && !interval.is_empty() && interval.bytes().all(|b| b.is_ascii_digit())
@@ -100,7 +103,7 @@ impl<'a> Cluster<'a> {
 
     /// Returns true if an operation with on-fail=block has failed: such a failure never expires.
     fn blocks_expiry(&self, rsc: RscId, node: NodeId) -> bool {
-        let specs: Vec<_> = self.operations(rsc).collect();
+        let specs: Vec<_> = self.all_operations(rsc).collect();
         let blocking: Vec<_> = specs
             .iter()
             .filter(|o| {

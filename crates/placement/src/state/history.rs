@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 use super::Role;
 use super::cluster::Cluster;
 use super::entry::{active_range, entries_by_age, key_of};
-use super::named::HistoryMatch;
 use super::operation::OnFail;
 use super::result::{rc, status};
 use crate::arena::{NodeId, RscId};
@@ -53,10 +52,9 @@ impl<'a> Cluster<'a> {
             return;
         }
         let rsc = match self.find_in_history(node, &history.id, place.1) {
-            HistoryMatch::Primitive(rsc) => rsc,
-            HistoryMatch::NotPrimitive => return,
-            HistoryMatch::None if history.ops.is_empty() => return,
-            HistoryMatch::None => self.orphan(history),
+            Some(rsc) => rsc,
+            None if history.ops.is_empty() => return,
+            None => self.orphan(history),
         };
         if let Some(lock) = lock {
             self.unpack_lock(rsc, node, lock);

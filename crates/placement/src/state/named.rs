@@ -4,50 +4,45 @@ use alloc::format;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 
-use super::Kind;
 use super::cluster::Cluster;
 use crate::arena::{NodeId, RscId};
 use crate::cib::{HistoryResource, Primitive, Text};
 use crate::reason::Cause;
 
 impl<'a> Cluster<'a> {
-    /// Finds the resource for `id`, which is at position `index` of the node's history.
+    /// Finds the primitive for `id`, which is at position `index` of the node's history; `None` if it is not configured and no other
+    /// history has named it yet.
     pub(super) fn find_in_history(
         &mut self,
         node: NodeId,
         id: &'a Text,
         index: usize,
-    ) -> HistoryMatch {
-        let rsc = match self.resource_of(id, index) {
-            Some(r) if self.rscs[r].kind != Kind::Primitive => return HistoryMatch::NotPrimitive,
-            Some(r) => r,
-            None => {
-                let base = strip(id);
-                let zero = self.rsc_ids.get(&*format!("{base}:0")).copied();
-                match zero {
-                    Some(r) if !self.rscs[r].unique => r,
-                    _ => return HistoryMatch::None,
-                }
-            }
-        };
+    ) -> Option<RscId> {
+        let rsc = self.resource_of(id, index).or_else(|| {
+            let zero = self.rsc_ids.get(&*format!("{}:0", strip(id)));
+            zero.copied().filter(|zero| !self.rscs[*zero].unique)
+        })?;
+        if !self.rscs[rsc].is_primitive() {
+            // A group, clone or bundle has taken the name of a deleted primitive. Orphans come last among the top-level resources.
+            let last = self.top.iter().rev().copied();
+            let mut orphans = last.take_while(|it| self.rscs[*it].orphan);
+            return orphans.find(|it| self.rscs[*it].id == *id);
+        }
         let Some(clone) = self.clone_of(rsc).filter(|_| !self.rscs[rsc].unique) else {
-            return HistoryMatch::Primitive(rsc);
+            return Some(rsc);
         };
         let base = strip(id).to_string();
         let bundle = self.rscs[clone].parent;
         let instance = match bundle {
             Some(b) => self
                 .replica_on(b, node)
-                .filter(|r| strip(&self.rscs[*r].id) == base),
-            None => Some(self.anonymous_instance(node, clone, &base)),
-        };
-        let Some(instance) = instance else {
-            return HistoryMatch::None;
+                .filter(|r| strip(&self.rscs[*r].id) == base)?,
+            None => self.anonymous_instance(node, clone, &base),
         };
         if self.rscs[instance].id != *id {
             self.rscs[instance].history_name = Some(id.clone());
         }
-        HistoryMatch::Primitive(instance)
+        Some(instance)
     }
 
     /// Returns the resource with this id, which is at position `index` of a history.
@@ -198,13 +193,6 @@ impl<'a> Cluster<'a> {
         }
         self.nodes[node].unseen = true;
     }
-}
-
-pub(super) enum HistoryMatch {
-    Primitive(RscId),
-    /// The name now belongs to a group or clone.
-    NotPrimitive,
-    None,
 }
 
 /// Returns a name without the instance number.

@@ -39,6 +39,8 @@ pub(crate) struct OpSpec {
     pub(crate) name: Text,
     pub(crate) interval_ms: u32,
     pub(crate) role: Option<Role>,
+    /// False if the operation has `enabled=false`.
+    enabled: bool,
     /// Index within the definition.
     pub(crate) index: usize,
 }
@@ -46,6 +48,11 @@ pub(crate) struct OpSpec {
 impl Cluster<'_> {
     /// Returns the configured and enabled operations of a primitive.
     pub(crate) fn operations(&self, rsc: RscId) -> impl Iterator<Item = OpSpec> + '_ {
+        self.all_operations(rsc).filter(|op| op.enabled)
+    }
+
+    /// Returns the configured operations of a primitive, including the disabled ones.
+    pub(super) fn all_operations(&self, rsc: RscId) -> impl Iterator<Item = OpSpec> + '_ {
         let def = self.rscs[rsc].def.as_deref();
         let ops: &[Operation] = def.map_or(&[], |d| &d.operations);
         ops.iter()
@@ -94,7 +101,10 @@ impl Cluster<'_> {
     /// Returns the reaction to a failed operation.
     pub(crate) fn on_fail(&self, rsc: RscId, name: &str, interval: u32) -> (OnFail, Option<Role>) {
         let r = &self.rscs[rsc];
-        let index = self.find_operation(rsc, name, interval).map(|o| o.index);
+        // Disabling an operation doesn't change how its recorded failure is handled.
+        let mut all = self.all_operations(rsc);
+        let configured = all.find(|o| &*o.name == name && o.interval_ms == interval);
+        let index = configured.map(|o| o.index);
         let meta = self.operation_meta(rsc, index, name, interval);
         let value = meta.get("on-fail").map(|v| v.to_ascii_lowercase());
         let value = self.valid_on_fail(rsc, name, interval, value, &meta);
@@ -219,13 +229,11 @@ fn spec(index: usize, op: &Operation) -> Option<OpSpec> {
             .get(name)
             .or_else(|| op.meta.iter().rev().find_map(|s| s.get(name)))
     };
-    if meta("enabled").and_then(parse_bool) == Some(false) {
-        return None;
-    }
     Some(OpSpec {
         name: op.attrs.text("name")?.clone(),
         interval_ms: interval_ms(meta("interval")),
         role: meta("role").and_then(Role::parse),
+        enabled: meta("enabled").and_then(parse_bool) != Some(false),
         index,
     })
 }

@@ -56,7 +56,7 @@ pub(crate) struct Config {
     /// In seconds; 0 means forever.
     pub(crate) shutdown_lock_limit: i64,
     pub(crate) have_watchdog: bool,
-    /// Fail counts may lack the operation that failed, as before Pacemaker 1.1.17.
+    /// Fail counts lack the operation that failed, as before Pacemaker 1.1.17. A document without a feature set counts as that old.
     pub(crate) counts_by_resource: bool,
     pub(crate) strategy: Strategy,
     pub(crate) health: String,

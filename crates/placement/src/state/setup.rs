@@ -231,14 +231,17 @@ impl<'a> Cluster<'a> {
     }
 
     fn is_dropped_primitive(&self, p: &Primitive) -> bool {
+        self.rules.upgrades_to_schema_4() && matches!(self.class_of(p), "nagios" | "upstart")
+    }
+
+    /// Returns the class of a primitive's agent, which may come from its template.
+    fn class_of<'p>(&'p self, p: &'p Primitive) -> &'p str {
         let template = p.attrs.get("template");
         let mut templates = self.cib.templates.iter();
         let template = templates.find(|t| Some(t.attrs.id()) == template);
-        let class = p
-            .attrs
-            .get("class")
-            .or_else(|| template?.attrs.get("class"));
-        self.rules.upgrades_to_schema_4() && matches!(class, Some("nagios" | "upstart"))
+        let own = p.attrs.get("class");
+        let class = own.or_else(|| template?.attrs.get("class"));
+        class.unwrap_or_default()
     }
 
     fn link_container(&mut self, rsc: RscId) {
@@ -355,12 +358,27 @@ impl<'a> Cluster<'a> {
             &c.meta,
         );
         self.clone_limits(made);
+        self.make_units_anonymous(made, &c.child);
         let max = self.rscs[made].clone.as_ref().map_or(0, |c| c.max);
         // Create at least one instance, for entries in the histories.
         for _ in 0..max.max(1) {
             self.new_instance(made, &c.child);
         }
         made
+    }
+
+    /// Makes a unique clone anonymous if it has a unit or an init script: these get no instance number, and run once on a host.
+    fn make_units_anonymous(&mut self, clone: RscId, child: &Resource) {
+        let mut has_unit = false;
+        child.visit_primitives(&mut |p| {
+            has_unit |= matches!(self.class_of(p), "systemd" | "lsb" | "service" | "upstart");
+        });
+        let nodes = i32::try_from(self.nodes.len()).unwrap_or(i32::MAX);
+        let r = &mut self.rscs[clone];
+        if let Some(data) = r.clone.as_mut().filter(|_| has_unit && r.unique) {
+            (data.node_max, data.max) = (1, data.max.min(nodes));
+            r.unique = false;
+        }
     }
 
     pub(super) fn clone_limits(&mut self, clone: RscId) {

@@ -99,7 +99,12 @@ pub(crate) fn anonymous(cib: &Cib) -> Vec<String> {
             .meta
             .iter()
             .any(|set| set.get("globally-unique") == Some("true"));
-        if unique {
+        // A clone of a unit is never unique.
+        let mut has_unit = false;
+        clone.child.visit_primitives(&mut |it| {
+            has_unit |= it.attrs.get("class") == Some("systemd");
+        });
+        if unique && !has_unit {
             continue;
         }
         match &*clone.child {
