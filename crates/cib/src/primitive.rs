@@ -30,6 +30,20 @@ pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
     !matches!(meta(sets, "requires"), Some("nothing" | "quorum"))
 }
 
+/// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker never starts or stops such a member: its
+/// actions wait for those of the group or clone. Sets with a rule are not considered.
+pub fn is_managed_in_vain(cib: &Cib, sets: &[&[NvSet]]) -> bool {
+    let is_unmanaged = |level: usize| {
+        let flag = |name| {
+            let all = sets[level..].iter().copied().flatten();
+            let mut all = all.chain(&cib.rsc_defaults).filter(|it| it.rule.is_none());
+            all.find_map(|set| set.get(name)).and_then(parse_bool)
+        };
+        flag("is-managed") == Some(false) || flag("maintenance") == Some(true)
+    };
+    (1..sets.len()).any(is_unmanaged) && !is_unmanaged(0)
+}
+
 impl PrimitiveInfo {
     fn new(cib: &Cib, primitive: &Primitive, sets: &[&[NvSet]]) -> Self {
         let text = |name| meta(sets, name).or_else(|| value(&cib.rsc_defaults, name));
@@ -41,7 +55,9 @@ impl PrimitiveInfo {
             priority: priority.unwrap_or(0),
             is_stopped: role.is_some_and(|role| role.eq_ignore_ascii_case("stopped")),
             needs_fencing: needs_fencing(sets),
-            is_unmanaged: is("is-managed", false) || is("maintenance", true),
+            is_unmanaged: is("is-managed", false)
+                || is("maintenance", true)
+                || is_managed_in_vain(cib, sets),
         }
     }
 }

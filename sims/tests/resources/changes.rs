@@ -354,3 +354,56 @@ fn a_concurrent_cleanup_keeps_the_monitor() {
         assert_eq!(c.holders("ClusterIP"), [1], "{delay:?}");
     }
 }
+
+/// Returns a service with this id and content.
+fn service(id: &str, content: &str) -> String {
+    format!(
+        "<primitive id='{id}' class='ocf' provider='pacemaker' type='Dummy'>{content}</primitive>"
+    )
+}
+
+#[test]
+fn a_deleted_service_is_stopped_although_a_group_or_clone_takes_its_name() {
+    let unfenced = |resources: &str| configuration(&[("stonith-enabled", "false")], resources);
+    let new = service("new", "");
+    for successor in [
+        format!("<group id='site'>{new}</group>"),
+        format!("<clone id='site'>{new}</clone>"),
+        format!("<clone id='sites'><group id='site'>{new}</group></clone>"),
+    ] {
+        let mut c = settled(3);
+        c.change(1, unfenced(&service("site", ""))).unwrap();
+        c.until("placed", |c| c.holders("site") == [1] && c.is_settled());
+        c.change(1, unfenced(&successor)).unwrap();
+        c.until("replaced", |c| {
+            c.holders("site").is_empty() && !c.holders("new").is_empty() && c.is_settled()
+        });
+        let shown = c.manager(2).cib_to_show();
+        let mut histories = shown.status.nodes.iter().flat_map(|node| &node.history);
+        assert!(histories.all(|it| it.id != "site"), "{successor}");
+    }
+}
+
+#[test]
+fn a_managed_member_of_an_unmanaged_group_stays_stopped() {
+    let managed = |id: &str, value: bool| {
+        format!(
+            "<meta_attributes id='{id}'><nvpair id='{id}-m' name='is-managed' value='{value}'/></meta_attributes>"
+        )
+    };
+    let mut c = settled(3);
+    for (is_managed, holders) in [(false, 0), (true, 1)] {
+        let (group, member) = (
+            managed("g", is_managed),
+            service("web", &managed("w", true)),
+        );
+        let resources = format!("<group id='site'>{group}{member}</group>");
+        c.change(
+            1,
+            configuration(&[("stonith-enabled", "false")], &resources),
+        )
+        .unwrap();
+        c.pass(Duration::from_secs(10));
+        assert_eq!(c.holders("web").len(), holders);
+    }
+}

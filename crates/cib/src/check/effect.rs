@@ -8,7 +8,7 @@ use super::values::{Pair, meta, pairs};
 use crate::Cib;
 use crate::agent::Agent;
 use crate::options::{new_name, unused};
-use crate::primitive::{WithMeta, agent, meta as meta_value, primitives};
+use crate::primitive::{WithMeta, agent, is_managed_in_vain, meta as meta_value, primitives};
 use crate::value::{is_true, parse_bool};
 
 /// Meta-attributes that only a clone reads.
@@ -69,6 +69,12 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         }));
     }
     lines.extend(all.iter().flat_map(|it| in_operations(cib, it)));
+    for (primitive, _) in all.iter().filter(|(_, sets)| is_managed_in_vain(cib, sets)) {
+        let id = primitive.attrs.id();
+        lines.push(format!(
+            "{id} is neither started nor stopped: the group or clone around it is unmanaged"
+        ));
+    }
     for node in &cib.nodes {
         let attributes = pairs(
             node.attrs.get("uname").unwrap_or_default(),

@@ -17,7 +17,8 @@ use crate::xml::{Attrs, Text};
 const SCHEMA: &str = "pacemaker-3.9";
 
 /// Feature set of Pacemaker 2.1.5.
-const FEATURE_SET: &str = "3.16.1";
+#[doc(hidden)]
+pub const FEATURE_SET: &str = "3.16.1";
 
 /// Builds a [`Cib`] step by step; see [`Cib::builder`].
 #[derive(Clone, Debug)]

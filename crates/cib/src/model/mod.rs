@@ -23,7 +23,7 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use builder::CibBuilder;
+pub use builder::{CibBuilder, FEATURE_SET};
 pub use constraint::{
     Colocation, Constraint, FencingLevel, Location, Order, ResourceSet, Tag, Ticket,
 };

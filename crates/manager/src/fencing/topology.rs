@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use ringwright_cib::{Attrs, Cib};
+use ringwright_placement::matches_pattern;
 
 /// Returns a node's levels in order, each with its index and the ids of its devices; `None` if none is configured for it. Levels that name
 /// the node take precedence over those that describe it by a pattern or an attribute. Of these, the first match applies.
@@ -22,7 +23,7 @@ pub(super) fn levels(cib: &Cib, target: &str) -> Option<BTreeMap<u32, Vec<String
     };
     let describes =
         |level: &Attrs| match (level.get("target-pattern"), level.get("target-attribute")) {
-            (Some(pattern), _) => regex::Regex::new(pattern).is_ok_and(|it| it.is_match(target)),
+            (Some(pattern), _) => matches_pattern(pattern, target),
             (None, Some(name)) => level
                 .get("target-value")
                 .is_some_and(|value| attribute(name) == Some(value)),

@@ -9,7 +9,7 @@ use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 
 use ringwright_cib::options::{old_name, unsupported};
-use ringwright_cib::primitive::{agent, base_id, meta, primitives};
+use ringwright_cib::primitive::{agent, base_id, is_managed_in_vain, meta, primitives};
 use ringwright_cib::{
     Attrs, Cib, HistoryEntry, NodeState, NvSet, Operation, Primitive, Resource, Text,
 };
@@ -78,6 +78,7 @@ pub(crate) fn placement_input(
             });
         }
     }
+    unmanage_members(base.document(), &mut cib);
     for_each_primitive(&mut cib, &mut |primitive| {
         defer_fencing(primitive);
         let id = primitive.attrs.id().to_string();
@@ -193,6 +194,20 @@ fn leave_unmanaged(resource: &mut Resource, unrunnable: &BTreeMap<String, String
             *resource = Resource::Primitive(plain);
         }
     }
+}
+
+/// Makes all members of unmanaged groups and clones unmanaged. Placement would plan their actions without the orders of the group or clone.
+fn unmanage_members(document: &Cib, cib: &mut Cib) {
+    let mut members = primitives(document);
+    members.retain(|(_, sets)| is_managed_in_vain(document, sets));
+    for_each_primitive(cib, &mut |primitive| {
+        let id = primitive.attrs.id();
+        if members.iter().any(|(member, _)| member.attrs.id() == id) {
+            drop_pairs(&mut primitive.meta, |name, _| name == "is-managed");
+            let unmanaged = single_pair("ringwright-member", "is-managed", "false");
+            primitive.meta.push(unmanaged);
+        }
+    });
 }
 
 /// Lets an online node stop a resource before the node is fenced.

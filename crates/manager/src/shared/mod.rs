@@ -13,8 +13,8 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_cib::primitive::base_id;
-use ringwright_cib::value::TIME_MAX;
-use ringwright_cib::{Cib, Node};
+use ringwright_cib::value::{TIME_MAX, version};
+use ringwright_cib::{Cib, FEATURE_SET, Node};
 use serde::{Deserialize, Serialize};
 
 use self::change::{Change, ChangeError};
@@ -145,6 +145,10 @@ impl SharedState {
         let mut cib = self.base.cib();
         cib.attrs
             .set("have-quorum", if quorate { "1" } else { "0" });
+        // The feature set tells placement and Pacemaker's tools how the fail counts in the status are named.
+        if version(cib.attrs.get("crm_feature_set").unwrap_or_default()) < version(FEATURE_SET) {
+            cib.attrs.set("crm_feature_set", FEATURE_SET);
+        }
         if let Some(dc) = dc {
             cib.attrs.set("dc-uuid", &dc.to_string());
         }

@@ -18,6 +18,13 @@ use crate::config::options::{fences, has_fencer, stops_without_quorum};
 use crate::config::stored_cib::StoredCib;
 use crate::resource::{Agent, Class};
 
+/// Why software on top of the kernel's distributed lock manager doesn't work with ringwright's resource manager.
+const USES_DLM: &str = "it uses DLM, whose fencing needs Pacemaker";
+
+/// What to do about software that needs Pacemaker.
+const RUN_PACEMAKER: &str =
+    "run Pacemaker on ringwright's ring instead: `systemctl start pacemaker` on every node";
+
 /// Returns the resources that can't be run as configured, with the reason. They are left as they are.
 pub(crate) fn unrunnable(base: &StoredCib) -> BTreeMap<String, String> {
     let cib = base.document();
@@ -72,6 +79,9 @@ fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
 
 /// Returns the reason why no node can run a resource with this agent and these meta-attributes.
 fn cannot_run(agent: &Agent, meta_sets: &[&[NvSet]]) -> Option<String> {
+    if let Some(why) = fencing_by_pacemaker(agent) {
+        return Some(format!("{agent} is not supported: {why}; {RUN_PACEMAKER}"));
+    }
     let is_remote = agent.class == Class::Ocf && agent.provider == "pacemaker";
     let why = if is_remote && agent.kind == "remote" {
         "remote nodes are not supported"
@@ -87,6 +97,38 @@ fn cannot_run(agent: &Agent, meta_sets: &[&[NvSet]]) -> Option<String> {
         return None;
     };
     Some(why.to_string())
+}
+
+/// Returns how the software behind an agent depends on Pacemaker's daemons for its own fencing, if it does.
+fn fencing_by_pacemaker(agent: &Agent) -> Option<&'static str> {
+    match (agent.class, agent.kind.as_str()) {
+        (Class::Ocf, "drbd") => Some("DRBD's fencing handler needs Pacemaker"),
+        (Class::Ocf, "controld")
+        | (Class::Systemd | Class::Service | Class::Lsb, "dlm" | "dlm.service") => {
+            Some("DLM's fencing needs Pacemaker")
+        }
+        (Class::Ocf, "clvm" | "clvmd" | "cmirrord" | "lvmlockd" | "o2cb") => Some(USES_DLM),
+        _ => None,
+    }
+}
+
+/// Warns of file systems and volume groups whose parameters ask for DLM's locks. They aren't refused: their lock manager runs outside
+/// the cluster's resources, where it may have its own fence devices.
+fn dlm_users(cib: &Cib) -> impl Iterator<Item = String> {
+    primitives(cib).into_iter().filter_map(|(primitive, _)| {
+        let (name, shared) = match agent(cib, primitive).ok()?.kind.as_str() {
+            "Filesystem" => ("fstype", ["gfs2", "ocfs2"]),
+            "LVM-activate" => ("vg_access_mode", ["lvmlockd", "clvmd"]),
+            _ => return None,
+        };
+        let mut templates = cib.templates.iter();
+        let template = templates.find(|it| Some(it.attrs.id()) == primitive.attrs.get("template"));
+        let set = value(&primitive.params, name).or_else(|| value(&template?.params, name))?;
+        let id = primitive.attrs.id();
+        shared.contains(&set).then(|| {
+            format!("{id}: {name}={set} may hang once a node is lost: {USES_DLM}; {RUN_PACEMAKER}")
+        })
+    })
 }
 
 /// Describes all unsupported settings of a configuration.
@@ -176,6 +218,7 @@ pub(crate) fn warnings(base: &StoredCib) -> Vec<String> {
         warnings.push("alerts are not supported and never run".to_string());
     }
     warnings.extend(deferred_fencing(cib));
+    warnings.extend(dlm_users(cib));
     warnings.extend(loops(cib));
     warnings.extend(constraints::ineffective(cib));
     warnings.extend(check::unknown_meta(cib));
@@ -310,6 +353,40 @@ pub(crate) mod tests {
         ] {
             let refused = refusals(&base(&[("stonith-enabled", "false")], &resource));
             assert!(refused[0].starts_with(&format!("u: {why}")), "{refused:?}");
+        }
+    }
+
+    #[test]
+    fn software_that_fences_through_pacemaker_is_refused() {
+        let off = [("stonith-enabled", "false")];
+        for (attributes, name) in [
+            ("class='ocf' provider='pacemaker' type='controld'", "DLM"),
+            ("class='systemd' type='dlm'", "DLM"),
+            ("class='ocf' provider='heartbeat' type='lvmlockd'", "DLM"),
+            ("class='ocf' provider='linbit' type='drbd'", "DRBD"),
+        ] {
+            for resources in [
+                format!("<clone id='c'><primitive id='u' {attributes}/></clone>"),
+                format!("<template id='t' {attributes}/><primitive id='u' template='t'/>"),
+            ] {
+                let refused = refusals(&base(&off, &resources)).concat();
+                assert!(refused.starts_with("u: "), "{resources}: {refused}");
+                assert!(refused.contains(name), "{refused}");
+                assert!(refused.ends_with(RUN_PACEMAKER), "{refused}");
+            }
+        }
+    }
+
+    #[test]
+    fn file_systems_that_use_dlm_are_reported() {
+        for (fstype, count) in [("gfs2", 1), ("ext4", 0)] {
+            let resources = format!(
+                "<template id='t' class='ocf' provider='heartbeat' type='Filesystem'><instance_attributes id='i'>\
+<nvpair id='n' name='fstype' value='{fstype}'/></instance_attributes></template><primitive id='fs' template='t'/>"
+            );
+            let all = warnings(&base(&[], &format!("{resources}{DEVICE}")));
+            let found = all.iter().filter(|it| it.contains(USES_DLM));
+            assert_eq!(found.count(), count, "{all:?}");
         }
     }
 
