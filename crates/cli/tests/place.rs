@@ -260,6 +260,15 @@ fn plans_that_get_pacemaker_stuck_are_reported() {
 }
 
 #[test]
+fn an_unmanaged_group_is_named_as_the_reason_for_getting_stuck() {
+    let cib = include_str!("../../placement/tests/differential/corpus/managed-member.xml");
+    let (_, out, _) = place_in(&directory(), &["--quiet", "-"], cib.as_bytes());
+    assert!(out.contains("Pacemaker gets stuck"), "{out}");
+    let reason = "  start a n1 waits for g_start_0, which can't run: g is unmanaged\n";
+    assert!(out.contains(reason), "{out}");
+}
+
+#[test]
 fn in_an_opt_in_cluster_colocated_resources_need_the_node_too() {
     let both = "<rsc_colocation id='c' rsc='ip' with-rsc='db-clone' score='INFINITY'/>";
     let cib = promotable(both).replace(

@@ -1,5 +1,7 @@
 //! Every spelling of a value means the same to the command that sets it, to the scheduler, and to the explanations.
 
+use ringwright_cib::{Cib, Clone, HistoryEntry, Primitive};
+
 use crate::support;
 
 const CLUSTER: &str = include_str!("place/cluster.xml");
@@ -98,5 +100,40 @@ fn a_misspelt_change_is_not_taken_for_a_listing() {
         "property -f cib.xml sett maintenance-mode",
     ] {
         assert!(refusal(line).contains("property set NAME=VALUE"), "{line}");
+    }
+}
+
+#[test]
+fn a_promotable_clone_leaves_the_node_of_its_promoted_instance() {
+    let directory = tempfile::tempdir().unwrap();
+    let stateful = Primitive::new("db", "ocf:pacemaker:Stateful");
+    let cib = Cib::builder()
+        .node("n1")
+        .node("n2")
+        .resource(Clone::promotable("db-clone", stateful))
+        .history("n1", "db", [HistoryEntry::completed("start", 0, 0)])
+        .history("n2", "db", [HistoryEntry::completed("promote", 0, 0)]);
+    let xml = cib.build().unwrap().to_xml();
+    std::fs::write(directory.path().join("cib.xml"), xml).unwrap();
+    let program = env!("CARGO_BIN_EXE_ringwright");
+    let args = ["move-with-constraint", "db-clone", "-f", "cib.xml"];
+    let (_, out, err) = support::run(program, "resource", directory.path(), &args, b"");
+    assert!(out.starts_with("db-clone is banned from n2"), "{out}{err}");
+}
+
+#[test]
+fn cib_push_takes_its_file_before_or_after_the_scope() {
+    for words in ["new.xml scope=resources", "scope=resources new.xml"] {
+        let shell = shell();
+        for line in [
+            "cluster cib new.xml -f cib.xml",
+            "resource meta ip priority=7 -f new.xml",
+            &format!("cluster cib-push {words} --force -f cib.xml"),
+        ] {
+            let (status, _, err) = shell(line);
+            assert_eq!(status, 0, "{line}: {err}");
+        }
+        let (_, out, _) = shell("resource config ip -f cib.xml");
+        assert!(out.contains("priority=7"), "{words}: {out}");
     }
 }

@@ -177,6 +177,7 @@ impl Cluster {
         let control = &self.daemon(id).control;
         let mut command = Command::new(program("ringwright"));
         let subcommands = match words[..2] {
+            ["status", "cluster" | "xml"] => 2,
             ["status" | "place", _] => 1,
             ["stonith", "level"] => 3,
             _ => 2,
@@ -249,6 +250,26 @@ fn commands_change_the_shared_configuration() {
         why.contains("+50 location location-ClusterIP-n1-50"),
         "{why}"
     );
+}
+
+#[test]
+fn status_has_the_parts_of_pcs() {
+    let cluster = Cluster::start();
+    cluster.run(
+        2,
+        "resource create ClusterIP ocf:heartbeat:IPaddr2 ip=192.168.56.56 cidr_netmask=24 --disabled",
+    );
+    let summary = cluster.run(1, "status cluster");
+    assert!(summary.contains("Online: [ n1 n2 n3 ]"), "{summary}");
+    assert!(!summary.contains("ClusterIP"), "{summary}");
+    let xml = cluster.run(1, "status xml");
+    for part in [
+        "<current_dc present=\"true\" name=\"n1\" id=\"1\" with_quorum=\"true\"/>",
+        "<resources_configured number=\"1\" disabled=\"1\" blocked=\"0\"/>",
+        "<resource id=\"ClusterIP\" resource_agent=\"ocf:heartbeat:IPaddr2\" role=\"Stopped\"",
+    ] {
+        assert!(xml.contains(part), "{part} is not in\n{xml}");
+    }
 }
 
 #[test]

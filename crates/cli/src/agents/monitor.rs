@@ -1,15 +1,19 @@
-//! `crm_mon` once, as XML: the nodes, and the role of each resource on them.
+//! `crm_mon` once, as XML, which is also `ringwright status xml`: a summary, the nodes, the role of each resource, attributes and failures.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use clap::Parser;
-use ringwright_cib::escaped;
 use ringwright_cib::primitive::base_id;
+use ringwright_cib::value::is_true;
+use ringwright_cib::{Cib, escaped};
 use ringwright_placement::{
     NodeOverview, Options as Planning, Overview, ResourceKind, ResourceOverview, overview,
 };
+use ringwright_term::Failure;
 
 use super::{CommandError, CommandResult, configuration, status};
+use crate::text;
 
 /// Options of `crm_mon`.
 #[derive(Debug, Parser)]
@@ -38,30 +42,85 @@ impl Options {
             let why = "only --output-as=xml is supported; `ringwright status` prints text";
             return Err(CommandError(status::USAGE, why.to_owned()));
         }
-        let shown = overview(&configuration().read()?, &Planning::default())
-            .map_err(|refused| CommandError(status::ERROR, refused.features.join("\n")))?;
-        Ok(xml(&shown))
+        Ok(status_xml(&configuration().read()?)?)
     }
 }
 
-fn xml(shown: &Overview) -> String {
+/// Formats the state of a cluster with the elements and attributes of `crm_mon`.
+pub(crate) fn status_xml(cib: &Cib) -> Result<String, Failure> {
+    let shown = overview(cib, &Planning::default())
+        .map_err(|refused| Failure::new(refused.features.join("\n")))?;
     let mut out = String::from(
-        "<pacemaker-result api-version=\"2.25\" request=\"crm_mon --output-as=xml\">\n  <nodes>\n",
+        "<pacemaker-result api-version=\"2.25\" request=\"crm_mon --output-as=xml\">\n",
     );
-    shown.nodes.iter().for_each(|it| node(&mut out, it));
+    let all = primitives(&shown.resources);
+    summary(&mut out, cib, &shown, &all);
+    out += "  <nodes>\n";
+    for it in &shown.nodes {
+        let running = all.iter().filter(|one| one.nodes.contains(&it.name));
+        node(&mut out, it, running.count());
+    }
     out += "  </nodes>\n  <resources>\n";
     for it in &shown.resources {
-        resource(&mut out, shown, it, &it.id, "    ");
+        resource(&mut out, &shown, it, &it.id, "    ");
     }
-    out += "  </resources>\n  <status code=\"0\" message=\"OK\"/>\n</pacemaker-result>\n";
-    out
+    out += "  </resources>\n";
+    attributes(&mut out, cib, &shown);
+    failures(&mut out, cib);
+    out += "  <status code=\"0\" message=\"OK\"/>\n</pacemaker-result>\n";
+    Ok(out)
 }
 
-fn node(out: &mut String, node: &NodeOverview) {
+/// Returns the primitives among and inside these resources, with each instance of a clone.
+fn primitives(resources: &[ResourceOverview]) -> Vec<&ResourceOverview> {
+    let inside = resources.iter().flat_map(|it| match it.kind {
+        ResourceKind::Primitive => vec![it],
+        _ => primitives(&it.children),
+    });
+    inside.collect()
+}
+
+fn summary(out: &mut String, cib: &Cib, shown: &Overview, all: &[&ResourceOverview]) {
+    let dc = match shown.nodes.iter().find(|node| node.is_dc) {
+        Some(dc) => format!(
+            "present=\"true\" name=\"{}\" id=\"{}\" with_quorum=\"{}\"",
+            escaped(&dc.name),
+            escaped(&dc.id),
+            is_true(cib.attrs.get("have-quorum")),
+        ),
+        None => "present=\"false\"".to_owned(),
+    };
+    let root = |name| escaped(cib.attrs.get(name).unwrap_or_default());
+    let is_on = |name| cib.setting(name).is_on();
+    let configured = || all.iter().filter(|it| !it.orphan);
+    let _ = writeln!(
+        out,
+        "  <summary>\n    <stack type=\"corosync\"/>\n    <current_dc {dc}/>\n    \
+         <last_change time=\"{}\" user=\"{}\" client=\"{}\" origin=\"{}\"/>\n    <nodes_configured number=\"{}\"/>\n    \
+         <resources_configured number=\"{}\" disabled=\"{}\" blocked=\"{}\"/>\n    \
+         <cluster_options stonith-enabled=\"{}\" symmetric-cluster=\"{}\" no-quorum-policy=\"{}\" maintenance-mode=\"{}\" \
+         stop-all-resources=\"{}\"/>\n  </summary>",
+        root("cib-last-written"),
+        root("update-user"),
+        root("update-client"),
+        root("update-origin"),
+        shown.nodes.len(),
+        configured().count(),
+        configured().filter(|it| it.disabled).count(),
+        configured().filter(|it| it.blocked).count(),
+        is_on("stonith-enabled"),
+        is_on("symmetric-cluster"),
+        escaped(cib.setting("no-quorum-policy").text()),
+        is_on("maintenance-mode"),
+        is_on("stop-all-resources"),
+    );
+}
+
+fn node(out: &mut String, node: &NodeOverview, running: usize) {
     let _ = writeln!(
         out,
         "    <node name=\"{}\" id=\"{}\" online=\"{}\" standby=\"{}\" standby_onfail=\"{}\" maintenance=\"{}\" pending=\"{}\" \
-         unclean=\"{}\" shutdown=\"{}\" is_dc=\"{}\" type=\"member\"/>",
+         unclean=\"{}\" shutdown=\"{}\" is_dc=\"{}\" resources_running=\"{running}\" type=\"member\"/>",
         escaped(&node.name),
         escaped(&node.id),
         node.online,
@@ -73,6 +132,70 @@ fn node(out: &mut String, node: &NodeOverview) {
         node.shutting_down,
         node.is_dc,
     );
+}
+
+/// Writes the attributes of the online nodes, except those that `crm_mon` shows as failures or as a node's state.
+fn attributes(out: &mut String, cib: &Cib, shown: &Overview) {
+    let hidden = [
+        "fail-count-",
+        "last-failure-",
+        "shutdown",
+        "standby",
+        "terminate",
+    ];
+    *out += "  <node_attributes>\n";
+    for node in shown.nodes.iter().filter(|node| node.online) {
+        let configured = cib.nodes.iter().filter(|it| node.id == it.attrs.id());
+        let states = cib.status.nodes.iter();
+        let states = states.filter(|it| node.id == it.attrs.id());
+        // Transient values come last, and so replace permanent ones.
+        let sets = configured.flat_map(|it| &it.attributes);
+        let sets = sets.chain(states.flat_map(|it| &it.transient));
+        let pairs = sets.flat_map(|set| &set.pairs);
+        let pairs = pairs.filter_map(|pair| Some((pair.get("name")?, pair.get("value")?)));
+        let mut values: BTreeMap<_, _> = pairs.collect();
+        values.retain(|name, _| !hidden.iter().any(|prefix| name.starts_with(prefix)));
+        let _ = writeln!(out, "    <node name=\"{}\">", escaped(&node.name));
+        for (name, value) in values {
+            let (name, value) = (escaped(name), escaped(value));
+            let _ = writeln!(out, "      <attribute name=\"{name}\" value=\"{value}\"/>");
+        }
+        *out += "    </node>\n";
+    }
+    *out += "  </node_attributes>\n";
+}
+
+/// Writes the last failure of each resource on each node; nothing if there is none.
+fn failures(out: &mut String, cib: &Cib) {
+    let mut lines = String::new();
+    for state in &cib.status.nodes {
+        for entry in state.history.iter().flat_map(|history| &history.ops) {
+            let Some(id) = entry.id.strip_suffix("_last_failure_0") else {
+                continue;
+            };
+            // Pacemaker also records a probe that finds the resource running, or promoted, under this id.
+            let is_probe = entry.operation == "monitor" && entry.interval_ms == 0;
+            if is_probe && matches!(entry.rc, 0 | 8) {
+                continue;
+            }
+            let (task, interval) = (escaped(&entry.operation), entry.interval_ms);
+            let reason = entry.rare.as_ref().and_then(|it| it.exit_reason.as_deref());
+            let _ = writeln!(
+                lines,
+                "    <failure op_key=\"{}_{task}_{interval}\" node=\"{}\" exitstatus=\"{}\" exitreason=\"{}\" exitcode=\"{}\" \
+                 call=\"{}\" interval=\"{interval}\" task=\"{task}\"/>",
+                escaped(id),
+                escaped(state.attrs.get("uname").unwrap_or_default()),
+                text::exit(u8::try_from(entry.rc).unwrap_or(u8::MAX)),
+                escaped(reason.unwrap_or("none")),
+                entry.rc,
+                entry.call_id,
+            );
+        }
+    }
+    if !lines.is_empty() {
+        let _ = writeln!(out, "  <failures>\n{lines}  </failures>");
+    }
 }
 
 /// Writes a resource with its children. Agents expect the attributes in this order.

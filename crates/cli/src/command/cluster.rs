@@ -1,7 +1,7 @@
 //! `ringwright cluster`.
 
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
@@ -47,10 +47,8 @@ Examples:
   ringwright cluster cib-push new.xml scope=constraints
   ringwright cluster cib-push new.xml diff-against=original.xml     keeps concurrent changes")]
     CibPush {
-        /// XML file
-        document: PathBuf,
-        /// scope=SECTION, or diff-against=FILE
-        #[arg(value_name = "WORD")]
+        /// The XML file, and before or after it scope=SECTION or diff-against=FILE
+        #[arg(value_name = "WORD", required = true)]
         words: Vec<String>,
         /// The same as scope=configuration
         #[arg(long)]
@@ -97,7 +95,6 @@ impl Cluster {
                 }
             }
             Command::CibPush {
-                document,
                 mut words,
                 config,
                 force,
@@ -106,11 +103,14 @@ impl Cluster {
                 let scope =
                     take(&mut words, "scope").or(config.then(|| "configuration".to_owned()));
                 let original = take(&mut words, "diff-against");
-                if !words.is_empty() || scope.is_some() && original.is_some() {
-                    return Err(Failure::new("expected scope=SECTION, or diff-against=FILE"));
-                }
+                let ([document], false) = (&words[..], scope.is_some() && original.is_some())
+                else {
+                    return Err(Failure::new(
+                        "expected a file, and either scope=SECTION or diff-against=FILE",
+                    ));
+                };
                 push(
-                    &document,
+                    Path::new(document),
                     scope.as_deref(),
                     original.as_deref(),
                     force,

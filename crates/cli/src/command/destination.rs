@@ -38,7 +38,7 @@ pub(super) struct Destination {
 impl Destination {
     /// Moves a resource and waits until it has moved. Removes the constraint afterwards if the resource stays without it.
     pub(super) fn move_and_wait(mut self) -> Result<(), Failure> {
-        let (id, runs) = (self.resource.clone(), resource::runs(self.promoted));
+        let id = self.resource.clone();
         if self.node.iter().any(|word| word.starts_with("lifetime=")) || self.lifetime.is_some() {
             return Err(Failure::new(
                 "`ringwright resource move-with-constraint` supports a lifetime",
@@ -51,7 +51,8 @@ impl Destination {
         self.check_node(cluster)?;
         let cib = self.target.configuration.read()?;
         resource::check_exists(&cib, &id)?;
-        let before = self.current_nodes(&cib);
+        let promoted = self.follows_promoted(&cib);
+        let (before, runs) = (self.current_nodes(&cib, promoted), resource::runs(promoted));
         if before.is_empty() {
             return Err(Failure::new(format!(
                 "{id} {runs} nowhere: see `ringwright status`"
@@ -60,7 +61,7 @@ impl Destination {
         self.constrain(None, resource::move_to)?;
         cluster.wait_idle(limit)?;
         let now = self.target.configuration.read()?;
-        let mut after = self.current_nodes(&now);
+        let mut after = self.current_nodes(&now, promoted);
         // A node that was lost meanwhile has never reported its stop.
         after.retain(|node| {
             let mut states = now.status.nodes.iter();
@@ -121,13 +122,18 @@ impl Destination {
         }
     }
 
-    /// Returns the nodes on which the resource or its members run, or those with a promoted instance if only these are meant.
-    fn current_nodes(&self, cib: &Cib) -> Vec<String> {
+    /// Returns true if the resource's place is that of its promoted instances. As in pcs, that needs no `--promoted` once there are any.
+    fn follows_promoted(&self, cib: &Cib) -> bool {
+        self.promoted || !self.current_nodes(cib, true).is_empty()
+    }
+
+    /// Returns the nodes on which the resource or its members run, or with `promoted` only those with a promoted instance.
+    fn current_nodes(&self, cib: &Cib, promoted: bool) -> Vec<String> {
         let found = active(cib, &Options::default()).unwrap_or_default();
         let mut current_nodes: Vec<String> = found
             .iter()
             .filter(|active| is_inside(cib, &self.resource, &active.resource))
-            .filter(|active| !self.promoted || active.role == Role::Promoted)
+            .filter(|active| !promoted || active.role == Role::Promoted)
             .map(|active| active.node.to_string())
             .collect();
         current_nodes.sort();
@@ -141,7 +147,7 @@ impl Destination {
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
     ) -> Result<String, Failure> {
         self.target.change(|cib| {
-            let current_nodes = self.current_nodes(cib);
+            let current_nodes = self.current_nodes(cib, self.follows_promoted(cib));
             let relocation = Relocation {
                 resource: &self.resource,
                 node: self.node.as_deref(),

@@ -20,7 +20,7 @@ use super::defaults::Defaults;
 use super::destination::Destination;
 use super::disable::Caution;
 use super::installed::{Agents, Description, check_device, full_name};
-use super::restart::{FailCount, Restart, instances};
+use super::restart::{Cleanup, FailCount, Members, Restart, instances};
 use super::structure::{Structure, check_promotable};
 use super::utilization::Utilization;
 use super::validate::{validate_with_agent, warn_of_unknown};
@@ -213,20 +213,13 @@ Examples:
         expired: bool,
     },
     /// Clear the history and failures of one or all resources, and probe them again
-    #[command(
-        visible_alias = "refresh",
-        after_help = "Example:\n  ringwright resource cleanup ClusterIP"
-    )]
-    Cleanup {
-        /// Id of the resource, and `node=NODE`, as with pcs
-        #[arg(value_name = "WORD")]
-        words: Vec<String>,
-        /// Name of the node
-        #[arg(long)]
-        node: Option<String>,
-        #[command(flatten)]
-        configuration: Configuration,
-    },
+    ///
+    /// This includes the failed members of the resource's group or clone.
+    #[command(after_help = "Example:\n  ringwright resource cleanup ClusterIP")]
+    Cleanup(Cleanup),
+    /// Like `cleanup`, but include all members of the resource's group or clone
+    #[command(after_help = "Example:\n  ringwright resource refresh ClusterIP")]
+    Refresh(Cleanup),
     /// Allow resources to run again
     #[command(after_help = "Example:\n  ringwright resource enable ClusterIP")]
     Enable(ResourceArgs),
@@ -298,11 +291,8 @@ impl Resource {
                 destination,
                 expired,
             } => destination.clear(expired)?,
-            Command::Cleanup {
-                words,
-                node,
-                configuration,
-            } => cleanup(&configuration, words, node)?,
+            Command::Cleanup(cleanup) => cleanup.run(Members::Failed)?,
+            Command::Refresh(cleanup) => cleanup.run(Members::All)?,
             Command::Enable(which) => which.enable()?,
             Command::Disable { which, caution } => {
                 if caution.allows(&which.target.configuration, &which.resources)? {
@@ -579,33 +569,6 @@ impl Update {
         warn_of_unknown(&meta);
         Ok(())
     }
-}
-
-fn cleanup(
-    configuration: &Configuration,
-    mut words: Vec<String>,
-    node: Option<String>,
-) -> Result<(), Failure> {
-    let place = words.iter().position(|word| word.starts_with("node="));
-    let place = place.map(|place| words.remove(place)["node=".len()..].to_owned());
-    let node = node.or(place);
-    if words.len() > 1 || words.iter().any(|word| word.contains('=')) {
-        return Err(Failure::new(
-            "expected [RESOURCE] [node=NODE]: all operations of a resource are cleaned up",
-        ));
-    }
-    let resource = words.pop();
-    let cib = configuration.read()?;
-    if let Some(id) = &resource {
-        // A deleted resource may have left failures behind.
-        let mut left = cib.status.nodes.iter().flat_map(|node| &node.history);
-        if !left.any(|history| history.id == **id) {
-            resource::check_exists(&cib, id)?;
-        }
-    }
-    let change = resources::Change::Cleanup { resource, node };
-    let _: String = configuration.cluster()?.ask(&Request::Change(change))?;
-    Ok(())
 }
 
 impl ListArgs {

@@ -1,4 +1,4 @@
-//! `ringwright resource restart` and `resource failcount`.
+//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`.
 
 use std::io::Write;
 use std::time::Duration;
@@ -6,9 +6,10 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_cib::edit::EditResult;
 use ringwright_cib::edit::resource::{self, Relocation};
-use ringwright_cib::primitive::base_id;
+use ringwright_cib::primitive::{base_id, primitives};
 use ringwright_cib::{Cib, Resource};
-use ringwright_control::resources::Resources;
+use ringwright_control::Request;
+use ringwright_control::resources::{Change, Resources};
 use ringwright_placement::{Options, ResourceOverview, overview};
 use ringwright_term::Failure;
 use tokio::runtime::{Builder, Runtime};
@@ -233,5 +234,115 @@ impl FailCount {
             writeln!(out, "no failures")?;
         }
         Ok(())
+    }
+}
+
+/// Histories to clear.
+#[derive(Debug, Args)]
+pub(super) struct Cleanup {
+    /// Id of the resource, and `node=NODE`, as with pcs
+    #[arg(value_name = "WORD")]
+    words: Vec<String>,
+    /// Name of the node
+    #[arg(long)]
+    node: Option<String>,
+    /// Only this resource, not the rest of its group or clone
+    #[arg(long)]
+    strict: bool,
+    #[command(flatten)]
+    configuration: Configuration,
+}
+
+/// Which members of a group or clone are cleaned up without being named.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Members {
+    /// Those with a failed operation or a fail count.
+    Failed,
+    /// All of them.
+    All,
+}
+
+impl Cleanup {
+    pub(super) fn run(mut self, members: Members) -> Result<(), Failure> {
+        let words = &mut self.words;
+        let place = words.iter().position(|word| word.starts_with("node="));
+        let place = place.map(|place| words.remove(place)["node=".len()..].to_owned());
+        let node = self.node.or(place);
+        if words.len() > 1 || words.iter().any(|word| word.contains('=')) {
+            return Err(Failure::new(
+                "expected [RESOURCE] [node=NODE]: all operations of a resource are cleaned up",
+            ));
+        }
+        let cib = self.configuration.read()?;
+        let mut resources = vec![words.pop()];
+        if let [Some(id)] = &resources[..] {
+            // A deleted resource may have left failures behind.
+            let mut left = cib.status.nodes.iter().flat_map(|node| &node.history);
+            if !left.any(|history| history.id == **id) {
+                resource::check_exists(&cib, id)?;
+            }
+            let mut others = related(&cib, id, self.strict);
+            others.retain(|other| members == Members::All || has_failed(&cib, other));
+            resources.extend(others.into_iter().map(|other| Some(other.to_owned())));
+        }
+        for resource in resources {
+            let node = node.clone();
+            let request = Request::Change(Change::Cleanup { resource, node });
+            let _: String = self.configuration.cluster()?.ask(&request)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the other primitives in the outermost group or clone around a resource; with `strict`, only those inside the resource itself.
+fn related<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
+    let mut all = cib.resources.iter();
+    let outermost = all.find(|it| it.ids().contains(&base_id(id)));
+    let mut ids = outermost.map(Resource::ids).unwrap_or_default();
+    let all = primitives(cib);
+    let is_primitive = |id: &str| all.iter().any(|(it, _)| it.attrs.id() == id);
+    // Any other resource is a clone, a group or the group in a clone, and so holds all of these primitives.
+    let is_alone = strict && is_primitive(base_id(id));
+    ids.retain(|other| !is_alone && *other != id && is_primitive(other));
+    ids
+}
+
+/// Returns true if any node has a failed operation or a fail count of a primitive.
+fn has_failed(cib: &Cib, id: &str) -> bool {
+    cib.status.nodes.iter().any(|node| {
+        let own = node.history.iter().filter(|it| base_id(&it.id) == id);
+        let mut entries = own.flat_map(|history| &history.ops);
+        let pairs = node.transient.iter().flat_map(|set| &set.pairs);
+        let mut counted = pairs.filter_map(|pair| {
+            let name = pair.get("name")?.strip_prefix("fail-count-")?;
+            name.split(['#', ':']).next()
+        });
+        entries.any(|it| it.id.ends_with("_last_failure_0")) || counted.any(|it| it == id)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_cib::{Clone, Group, Primitive};
+
+    use super::*;
+
+    #[test]
+    fn a_cleanup_reaches_the_whole_group_unless_it_is_strict() {
+        let dummy = |id| Primitive::new(id, "ocf:pacemaker:Dummy");
+        let group = Group::new("site", [dummy("ip"), dummy("web")]);
+        let cib = Cib::builder()
+            .resource(Clone::new("sites", group))
+            .resource(dummy("mail"));
+        let cib = cib.build().unwrap();
+        for (id, strict, others) in [
+            ("web", false, &["ip"][..]),
+            ("web", true, &[]),
+            ("site", true, &["ip", "web"]),
+            ("sites", false, &["ip", "web"]),
+            ("mail", false, &[]),
+        ] {
+            assert_eq!(related(&cib, id, strict), others, "{id} {strict}");
+        }
     }
 }

@@ -18,6 +18,8 @@ use super::Outcome;
 use super::members::Members;
 use super::quorum::Quorum;
 use super::resource::ListArgs;
+use crate::agents::status_xml;
+use crate::configuration::{Configuration, parsed};
 use crate::text;
 
 /// Maximum age of a watched view without events, because leases expire.
@@ -63,6 +65,16 @@ pub(crate) struct Status {
 enum Part {
     /// Show resources and where they run, like `ringwright resource`
     Resources(ListArgs),
+    /// Show the coordinator, quorum and the nodes, without the resources
+    Cluster {
+        #[command(flatten)]
+        control: Control,
+    },
+    /// Print the nodes, resources, attributes and failures as XML, like `crm_mon --output-as=xml`
+    Xml {
+        #[command(flatten)]
+        configuration: Configuration,
+    },
     /// Show the nodes
     Nodes {
         #[command(flatten)]
@@ -88,10 +100,35 @@ fn timeout(text: &str) -> Result<Duration, &'static str> {
     time.ok_or("expected a time such as 90s")
 }
 
+/// Returns this host's time in seconds since 1970.
+fn now() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH);
+    now.map_or(0, |now| now.as_secs())
+}
+
 impl Part {
     fn run(self) -> Outcome {
         match self {
             Self::Resources(listed) => listed.run(&[])?,
+            Self::Cluster { control } => {
+                let node: report::Status = control.ask(&Request::Status { wait_members: None })?;
+                let summary = text::summary(&text::Cluster {
+                    name: control.cluster_name()?.as_deref(),
+                    version: &node.version,
+                    snapshot: &control.resources()?,
+                    cib: &control.ask(&Request::PlacedCib)?,
+                    now: now(),
+                })?;
+                write!(anstream::stdout().lock(), "{summary}")?;
+            }
+            Self::Xml { configuration } => {
+                // As in `status`, the daemon's view includes what it leaves unmanaged, and that lost nodes hold no leases.
+                let cib = match configuration.cluster() {
+                    Ok(control) => parsed(&control.ask(&Request::PlacedCib)?)?,
+                    Err(_) => configuration.read()?,
+                };
+                write!(anstream::stdout().lock(), "{}", status_xml(&cib)?)?;
+            }
             Self::Nodes { control } => {
                 let mut text = String::new();
                 text::nodes(&mut text, &control.resources()?.nodes);
@@ -162,9 +199,7 @@ impl Status {
             version: &node.version,
             snapshot: resources,
             cib,
-            now: SystemTime::now()
-                .duration_since(UNIX_EPOCH)
-                .map_or(0, |now| now.as_secs()),
+            now: now(),
         })?;
         if self.full {
             text::node_attributes(&mut cluster, &resources.nodes);

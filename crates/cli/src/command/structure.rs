@@ -33,13 +33,13 @@ pub(super) enum Structure {
         target: Target,
     },
     /// Run a resource or a group on several nodes
-    #[command(after_help = "Example:\n  ringwright resource clone dlm interleave=true")]
+    #[command(after_help = "Example:\n  ringwright resource clone web interleave=true")]
     Clone(CloneArgs),
     /// Run a resource on several nodes, of which some are promoted
     #[command(after_help = "Example:\n  ringwright resource promotable db promoted-max=1")]
     Promotable(CloneArgs),
     /// Turn a clone back into a single resource; deletes constraints on the clone
-    #[command(after_help = "Example:\n  ringwright resource unclone dlm")]
+    #[command(after_help = "Example:\n  ringwright resource unclone web")]
     Unclone {
         /// Id of the clone, or of the cloned resource
         resource: String,

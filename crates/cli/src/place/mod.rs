@@ -165,7 +165,7 @@ fn place_file(
             Overview::default()
         };
         text::plan(&mut out, &placement, &before)?;
-        text::stuck(&mut out, &placement.graph)?;
+        text::stuck(&mut out, &placement.graph, &cib, options)?;
     } else {
         let after = placement.graph.simulate(&cib);
         let idle = match settings.form {

@@ -3,11 +3,15 @@
 use std::io::{self, Write};
 
 use ringwright_placement::{
-    Change, Graph, IneffectiveConstraint, Overview, Placement, Role, ScoreEntry, Verb,
+    Change, Cib, Graph, IneffectiveConstraint, Options, Overview, Placement, ResourceOverview,
+    Role, ScoreEntry, Verb, overview, place,
 };
 
 use super::graph::{label, name, tasks};
 use super::{BAD, CAREFUL, FAINT, GOOD, Placed, TITLE, status};
+
+/// How many further plans are tried to find out whether Pacemaker stays stuck.
+const PLANS_MAX: usize = 5;
 
 pub(super) fn full(
     out: &mut dyn Write,
@@ -25,7 +29,7 @@ pub(super) fn full(
     writeln!(out)?;
     if !placed.placement.graph.steps.is_empty() {
         steps(out, &placed.placement.graph)?;
-        stuck(out, &placed.placement.graph)?;
+        stuck(out, &placed.placement.graph, placed.cib, placed.options)?;
         writeln!(out)?;
     }
     if !placed.idle.is_empty() {
@@ -183,23 +187,51 @@ fn steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     Ok(())
 }
 
-/// Explains why Pacemaker never completes the steps, if so.
-pub(super) fn stuck(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
-    let stuck = graph.stuck();
-    if stuck.is_empty() {
-        return Ok(());
+/// Returns true if Pacemaker's later plans get stuck as well, until one of them changes nothing. The steps that it does carry out may
+/// remove the cause.
+fn stays_stuck(graph: &Graph, cib: &Cib, options: &Options) -> bool {
+    let (mut graph, mut cib) = (graph.clone(), cib.clone());
+    for _ in 0..PLANS_MAX {
+        cib = graph.simulate(&cib);
+        match place(&cib, options) {
+            Ok(next) if next.graph.steps == graph.steps => return true,
+            Ok(next) if !next.graph.stuck().is_empty() => graph = next.graph,
+            _ => return false,
+        }
     }
-    let steps = match stuck.len() {
-        1 => "one step, and makes".to_owned(),
-        count => format!("{count} steps, and makes"),
+    false
+}
+
+/// Explains why Pacemaker doesn't complete the steps, if so.
+pub(super) fn stuck(
+    out: &mut dyn Write,
+    graph: &Graph,
+    cib: &Cib,
+    options: &Options,
+) -> io::Result<()> {
+    let steps = match graph.stuck().len() {
+        0 => return Ok(()),
+        1 => "one step".to_owned(),
+        count => format!("{count} steps"),
     };
-    writeln!(
-        out,
-        "{BAD}Pacemaker gets stuck{BAD:#}: it never carries out {steps} the same plan again"
-    )?;
+    if stays_stuck(graph, cib, options) {
+        writeln!(
+            out,
+            "{BAD}Pacemaker gets stuck{BAD:#}: it never carries out {steps}, and makes the same plan again"
+        )?;
+    } else {
+        writeln!(
+            out,
+            "{CAREFUL}Pacemaker leaves out {steps}{CAREFUL:#}, and then makes another plan"
+        )?;
+    }
+    let shown = overview(cib, options).unwrap_or_default();
     for step in &graph.steps {
         for first in &step.waits_in_vain_for {
-            writeln!(out, "  {} waits for {first}, which can't run", name(step))?;
+            let why = unmanaged(&shown.resources, first);
+            let why = why.map_or_else(String::new, |id| format!(": {id} is unmanaged"));
+            let name = name(step);
+            writeln!(out, "  {name} waits for {first}, which can't run{why}")?;
         }
     }
     let circle = graph.circle();
@@ -209,6 +241,15 @@ pub(super) fn stuck(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
         writeln!(out, "  {} waits for {}", name(step), name(first))?;
     }
     Ok(())
+}
+
+/// Returns the resource of an action with the key `ID_TASK_INTERVAL`, if that resource is unmanaged.
+fn unmanaged<'a>(resources: &'a [ResourceOverview], key: &str) -> Option<&'a str> {
+    resources.iter().find_map(|it| {
+        let is_owner = key.rsplitn(3, '_').nth(2) == Some(&*it.id);
+        let own = (is_owner && it.unmanaged).then_some(&*it.id);
+        own.or_else(|| unmanaged(&it.children, key))
+    })
 }
 
 /// Formats ascending numbers, with consecutive ones as `3-5`.

@@ -42,7 +42,12 @@ pub(super) fn explain(
         explain_one(out, placed, before, r, &targets)?;
     }
     constraints(out, placed, before, resource)?;
-    Ok(text::stuck(out, &placed.placement.graph)?)
+    Ok(text::stuck(
+        out,
+        &placed.placement.graph,
+        placed.cib,
+        placed.options,
+    )?)
 }
 
 /// Lists the resource's constraints that have no effect or lack a colocation.

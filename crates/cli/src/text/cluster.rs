@@ -38,6 +38,25 @@ pub(crate) struct Cluster<'a> {
 pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure> {
     let Cluster { snapshot, .. } = cluster;
     let cib = parsed(cluster.cib)?;
+    let mut text = header(cluster, &cib);
+    if !snapshot.pacemaker {
+        let _ = writeln!(text, "\n{TITLE}Full list of resources:{TITLE:#}\n");
+        text += &resources(cluster.cib, snapshot)?;
+        text += &leftover_constraints(&cib);
+        current_state(&mut text, snapshot);
+    }
+    Ok(text)
+}
+
+/// Formats `ringwright status cluster`: the first part of `ringwright status`, without the resources.
+pub(crate) fn summary(cluster: &Cluster<'_>) -> Result<String, failure::Failure> {
+    let header = header(cluster, &parsed(cluster.cib)?);
+    Ok(format!("{TITLE}Cluster Status:{TITLE:#}\n{header}"))
+}
+
+/// Formats the cluster's name, coordinator, quorum and last change, and then its nodes.
+fn header(cluster: &Cluster<'_>, cib: &ringwright_cib::Cib) -> String {
+    let Cluster { snapshot, .. } = cluster;
     let mut text = String::new();
     let mut line = |name: &str, value: &dyn Display| {
         let _ = writeln!(text, "{name}: {value}");
@@ -58,7 +77,7 @@ pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure>
         );
         let _ = writeln!(text);
         nodes(&mut text, &snapshot.nodes);
-        return Ok(text);
+        return text;
     }
     let dc = snapshot.dc.as_deref().unwrap_or("NONE");
     let id = snapshot.nodes.iter().find(|node| node.name == dc);
@@ -95,11 +114,7 @@ pub(crate) fn cluster(cluster: &Cluster<'_>) -> Result<String, failure::Failure>
         counted(snapshot.resources.len(), "resource")
     );
     nodes(&mut text, &snapshot.nodes);
-    let _ = writeln!(text, "\n{TITLE}Full list of resources:{TITLE:#}\n");
-    text += &resources(cluster.cib, snapshot)?;
-    text += &leftover_constraints(&cib);
-    current_state(&mut text, snapshot);
-    Ok(text)
+    text
 }
 
 /// Appends the transient attributes of the nodes.
@@ -540,7 +555,7 @@ fn failed(failure: &Failure) -> String {
 }
 
 /// Describes an OCF exit code.
-fn exit(code: u8) -> &'static str {
+pub(crate) fn exit(code: u8) -> &'static str {
     match code {
         0 => "ok",
         1 => "error",

@@ -14,7 +14,9 @@ mod status;
 mod why;
 
 pub(crate) use alert::alerts;
-pub(crate) use cluster::{Cluster, TIME, cluster, explained, node_attributes, nodes, resources};
+pub(crate) use cluster::{
+    Cluster, TIME, cluster, exit, explained, node_attributes, nodes, resources, summary,
+};
 pub(crate) use cmap::cmap;
 pub(crate) use constraint::constraints;
 pub(crate) use definition::{defaults, definitions};

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_cib::Cib;
+use ringwright_cib::edit::resource::inside;
 use ringwright_cib::primitive::base_id;
 use ringwright_control::resources::{NodeState, Resources};
 use ringwright_placement::{
@@ -126,6 +127,10 @@ impl View<'_> {
             return "nothing is started in maintenance: `ringwright property set maintenance-mode=`".to_owned();
         }
         if resource.unmanaged {
+            // If the group or clone is unmanaged, changing its member doesn't help.
+            let mut around = self.shown.resources.iter().filter(|it| it.unmanaged);
+            let around = around.find(|it| inside(self.cib, &it.id).contains(&id));
+            let id = around.map_or(id, |it| &it.id);
             return format!(
                 "it is unmanaged: `ringwright resource meta {id} is-managed= maintenance=`"
             );
@@ -415,7 +420,8 @@ mod tests {
             )
         };
         let xml = format!(
-            "<cib validate-with=\"pacemaker-3.7\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\" have-quorum=\"1\"><configuration>\
+            "<cib crm_feature_set=\"3.16.1\" \
+             validate-with=\"pacemaker-3.7\" epoch=\"1\" num_updates=\"0\" admin_epoch=\"0\" have-quorum=\"1\"><configuration>\
              <crm_config><cluster_property_set id=\"o\"><nvpair id=\"s\" name=\"stonith-enabled\" value=\"false\"/>{options}\
              </cluster_property_set></crm_config><nodes><node id=\"1\" uname=\"n1\"/><node id=\"2\" uname=\"n2\"/>\
              <node id=\"3\" uname=\"n3\"/></nodes><resources><primitive id=\"ip\" class=\"ocf\" provider=\"heartbeat\" \
