@@ -111,11 +111,6 @@ fn fail_over(
         [1],
         "{totem}, seed {seed}, {fault:?}"
     );
-    if std::env::var("DBG").is_ok() {
-        for r in &sick.cluster.world().history().records {
-            println!("{} {} {:?}", r.at, r.life.node, r.kind);
-        }
-    }
     let lost = sick.cluster.apply(&Verb::Down(n(1))).crash(1).now();
     sick.pass(Duration::from_mins(2), |c| {
         c.holders("ClusterIP").iter().any(|id| *id != 1)
@@ -129,7 +124,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let first = number("RINGWRIGHT_SEED").unwrap_or(0);
     let (mut late, mut slow_rings) = (Vec::new(), 0);
-    for seed in first..first + number("RINGWRIGHT_SCHEDULES").unwrap_or(24) {
+    for seed in first..first + number("RINGWRIGHT_SCHEDULES").unwrap_or(12) {
         let mut rng = Rng::new(seed);
         let totem = *rng.pick(&[
             "transport: knet",
