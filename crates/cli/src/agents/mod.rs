@@ -24,8 +24,6 @@ use ringwright_term::Failure;
 
 use crate::configuration::Configuration;
 
-pub(crate) use monitor::status_xml;
-
 /// Exit statuses of Pacemaker's commands.
 mod status {
     pub(super) const ERROR: u8 = 1;

@@ -18,7 +18,6 @@ use super::Outcome;
 use super::members::Members;
 use super::quorum::Quorum;
 use super::resource::ListArgs;
-use crate::agents::status_xml;
 use crate::configuration::{Configuration, parsed};
 use crate::text;
 
@@ -127,7 +126,7 @@ impl Part {
                     Ok(control) => parsed(&control.ask(&Request::PlacedCib)?)?,
                     Err(_) => configuration.read()?,
                 };
-                write!(anstream::stdout().lock(), "{}", status_xml(&cib)?)?;
+                write!(anstream::stdout().lock(), "{}", text::status_xml(&cib)?)?;
             }
             Self::Nodes { control } => {
                 let mut text = String::new();

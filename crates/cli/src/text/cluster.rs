@@ -555,7 +555,7 @@ fn failed(failure: &Failure) -> String {
 }
 
 /// Describes an OCF exit code.
-pub(crate) fn exit(code: u8) -> &'static str {
+pub(super) fn exit(code: u8) -> &'static str {
     match code {
         0 => "ok",
         1 => "error",

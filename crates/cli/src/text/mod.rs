@@ -12,10 +12,11 @@ mod quorum;
 mod rule;
 mod status;
 mod why;
+mod xml;
 
 pub(crate) use alert::alerts;
 pub(crate) use cluster::{
-    Cluster, TIME, cluster, exit, explained, node_attributes, nodes, resources, summary,
+    Cluster, TIME, cluster, explained, node_attributes, nodes, resources, summary,
 };
 pub(crate) use cmap::cmap;
 pub(crate) use constraint::constraints;
@@ -25,3 +26,4 @@ pub(crate) use links::links;
 pub(crate) use quorum::quorum;
 pub(crate) use status::{members, status};
 pub(crate) use why::reasons;
+pub(crate) use xml::status_xml;
