@@ -33,7 +33,7 @@ fn without_ring(history: &History, node: NodeId, lost: NodeId, time: &Range<Inst
     for record in records.filter(|it| it.life.node == node && time.contains(&it.at)) {
         match &record.kind {
             RecordKind::Event(Event::Ring(ring::Event::Gather(_))) => {
-                since = since.or(Some(record.at))
+                since = since.or(Some(record.at));
             }
             RecordKind::Event(Event::Regular(ring)) if !ring.members.contains(&lost) => {
                 total += since

@@ -132,13 +132,13 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             "transport: knet\ntoken: 1000",
         ]);
         let period = millis(300) + rng.duration(millis(6000));
-        let call = *rng.pick(&[Call::Action, Call::Renewal, Call::Revocation, Call::Store]);
+        let blocked = *rng.pick(&[Call::Action, Call::Renewal, Call::Revocation, Call::Store]);
         let fault = *rng.pick(&[
             (5, Lasting::CrashLoop(period)),
             (2, Lasting::CrashLoop(period)),
             (5, Lasting::LooseCable(period)),
             (2, Lasting::LooseCable(period)),
-            (5, Lasting::Blocked(call)),
+            (5, Lasting::Blocked(blocked)),
         ]);
         let after = millis(8000) + rng.duration(period * 2);
         let (calm, time) = fail_over(totem, seed, (fault.0, Lasting::Gone), after);
@@ -175,6 +175,17 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     }
     println!("in {slow_rings} schedules, the change of the ring took longer");
     assert!(late.is_empty(), "bounded_failover:\n{}", late.join("\n"));
+}
+
+#[test]
+fn an_address_moves_although_its_stop_never_returns() {
+    let mut c = Cluster::started(managed(3, "transport: udpu", &[]));
+    run(&mut c, ADDRESS);
+    c.environment().blocked.insert(1, Call::Action);
+    c.leave(1)
+        .within(Duration::from_mins(1), |c| c.holders("ClusterIP") == [2]);
+    assert_eq!(c.holders("ClusterIP"), [2]);
+    c.until("gone", |c| is_down(c, 1));
 }
 
 #[test]

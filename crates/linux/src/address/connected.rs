@@ -116,7 +116,7 @@ async fn receives(link: u32, name: &str, gateways: &BTreeSet<IpAddr>) -> io::Res
             IpAddr::V6(ip) => {
                 sender
                     .send_frame(&neighbour::solicitation(hardware.mac, ip))
-                    .await?
+                    .await?;
             }
         }
     }

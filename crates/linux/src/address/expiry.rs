@@ -140,7 +140,7 @@ mod tests {
             let valid = Duration::from_secs(lifetime_after_lease(left).into());
             assert!(valid > left + KERNEL_SLACK / 4, "{left:?}");
             assert!(
-                GUARDED_MARGINS.contains(&(valid + GUARDED_MARGIN - left)),
+                GUARDED_MARGINS.contains(&(valid + GUARDED_MARGIN).saturating_sub(left)),
                 "{left:?}"
             );
         }

@@ -188,9 +188,21 @@ fn fit_timeouts_later(left: Duration) {
     }
     worker::FILTER.post(move || {
         // After an error, the next renewal asks again.
-        let _ = filter().fit_timeouts(left);
+        let _ = fit_timeouts(left);
         IS_QUEUED.store(false, Ordering::Relaxed);
     });
+}
+
+/// Writes rules for leases with this much time left, and renews each lease by them.
+fn fit_timeouts(left: Duration) -> io::Result<()> {
+    let _no_other_transaction = filter();
+    let (mut batch, timeouts) = (Batch::new(), Timeouts::around(left));
+    add_renewal_rules(&mut batch, Some(timeouts));
+    batch.send()?;
+    renewals().timeouts = Some(timeouts);
+    let ends = renewals().ends.clone();
+    ends.into_iter()
+        .try_for_each(|(ip, end)| renew_by_packet(ip, end).map(drop))
 }
 
 /// Moves the end of a lease to `until` by a transaction, if the lease is still valid.
@@ -275,17 +287,6 @@ impl Filter {
         }
         self.on_revoked(revoked);
         Ok(revoked.is_some())
-    }
-
-    /// Writes rules for leases with this much time left, and renews each lease by them.
-    fn fit_timeouts(&mut self, left: Duration) -> io::Result<()> {
-        let (mut batch, timeouts) = (Batch::new(), Timeouts::around(left));
-        add_renewal_rules(&mut batch, Some(timeouts));
-        batch.send()?;
-        renewals().timeouts = Some(timeouts);
-        let ends = renewals().ends.clone();
-        ends.into_iter()
-            .try_for_each(|(ip, end)| renew_by_packet(ip, end).map(drop))
     }
 
     fn on_revoked(&mut self, at: Option<Instant>) {

@@ -124,8 +124,8 @@ struct Watched {
 }
 
 /// Parses a line of [`tell`].
-fn parse(line: &str) -> Option<(IpAddr, Option<Watched>)> {
-    let words: Vec<_> = line.split_whitespace().collect();
+fn parse(text: &str) -> Option<(IpAddr, Option<Watched>)> {
+    let words: Vec<_> = text.split_whitespace().collect();
     let watched = match words[..] {
         [_, link, name, prefix_len, end] => Some(Watched {
             place: Place {
@@ -163,7 +163,7 @@ pub fn run_guard() -> io::Result<()> {
         match input.read_line(&mut line) {
             // Leases only end once all lines have been read, since a later line may renew them.
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                remove_expired(&mut leases, false)
+                remove_expired(&mut leases, false);
             }
             Ok(0) | Err(_) => break,
             Ok(_) => match parse(&std::mem::take(&mut line)) {

@@ -48,6 +48,10 @@ pub(super) struct Shared {
 
 /// The mutable state of a floating address.
 #[derive(Debug, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the packet filter, the guard and the start each know of the address or not"
+)]
 pub(super) struct State {
     /// The lease, at whose end the address must be gone; `None` if it has no end.
     pub(super) lease: Option<Lease<Instant>>,

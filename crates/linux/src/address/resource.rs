@@ -2,6 +2,7 @@
 //! script for the same parameters wherever that makes sense (`docs/operating/resources.md` lists the exceptions).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::pending;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -214,21 +215,38 @@ impl AddressExecutor {
     }
 
     async fn stop(&self, resource: &str, spec: AddressSpec) -> Outcome {
-        let (ip, until) = (
-            spec.ip,
-            self.lease(resource).and_then(|lease| lease.until()),
-        );
-        let released = self.forget(resource).await;
-        // Remove what an earlier process left behind.
-        let removed = blocking(move || remove_ours(ip).map_err(AddressError::from)).await;
-        match (released.and(removed), until) {
-            (Ok(()), _) => Outcome::done(ExitCode::Ok),
-            (Err(error), Some(until)) => {
-                warn!("cannot remove {ip}, waiting for its lease to expire: {error}");
-                sleep_until(until).await;
-                Outcome::done(ExitCode::Ok)
+        let (ip, lease) = (spec.ip, self.lease(resource));
+        let has_lease = lease.as_ref().is_some_and(|lease| lease.until().is_some());
+        let removed = async {
+            let released = self.forget(resource).await;
+            // Remove what an earlier process left behind.
+            let removed = blocking(move || remove_ours(ip).map_err(AddressError::from)).await;
+            match released.and(removed) {
+                Ok(()) => Outcome::done(ExitCode::Ok),
+                Err(error) if has_lease => {
+                    warn!("cannot remove {ip}, waiting for its lease to expire: {error}");
+                    pending().await
+                }
+                Err(error) => failure(&error),
             }
-            (Err(error), None) => failure(&error),
+        };
+        let expired = async {
+            // A renewal that is under way may still move the end.
+            let end = || {
+                lease
+                    .as_ref()?
+                    .until()
+                    .filter(|until| *until > Instant::now())
+            };
+            while let Some(until) = end() {
+                sleep_until(until).await;
+            }
+        };
+        // A removal that fails or blocks holds nothing up for longer than the lease. It stays queued, ahead of any later start.
+        tokio::select! {
+            biased;
+            outcome = removed => outcome,
+            () = expired, if has_lease => Outcome::done(ExitCode::Ok),
         }
     }
 

@@ -206,6 +206,12 @@ impl Leases {
         }
     }
 
+    /// Returns true if no lease of this resource can still be running here.
+    pub(crate) fn has_ended(&self, resource: &str, now: Instant) -> bool {
+        let end = self.released.get(resource).copied().flatten();
+        !self.held.contains_key(resource) && now >= end.unwrap_or(self.leftovers_end)
+    }
+
     /// The executor has found or made sure that a resource isn't here.
     pub(crate) fn on_gone(&mut self, resource: &str) {
         self.held.remove(resource);

@@ -65,6 +65,10 @@ impl Manager {
 
     /// Starts running resources again in place if they have a lease and shouldn't, or the other way round.
     pub(crate) fn follow_lease_options(&mut self) {
+        // A start without a lease may have been dropped before it began.
+        self.terms.unleased.retain(|id| {
+            self.own.resources.get(id).is_none_or(History::may_hold) || self.local.is_at_work_on(id)
+        });
         let base = &self.shared.base;
         let held = self.leases.held().map(|(id, _)| id);
         // A deleted resource keeps its lease until it is stopped.

@@ -16,7 +16,7 @@ use crate::sync::message::Message;
 use crate::{Instant, Manager};
 
 /// The reason in the history of a resource whose lease expired.
-const LEASE_EXPIRED: &str = "the lease expired";
+pub(crate) const LEASE_EXPIRED: &str = "the lease expired";
 
 /// The failure count that bans a resource from a node.
 const FOR_GOOD: &str = "INFINITY";
@@ -50,7 +50,13 @@ impl Manager {
             self.suspended.remove(&job.action.resource);
         }
         if self.is_excused(&job, &outcome) {
-            self.lapse(&job.action.resource, &outcome.reason);
+            let resource = &job.action.resource;
+            if self.terms.unleased.contains(resource) {
+                // The resource may still be here without a lease, so it isn't reported as stopped. It is started in place again.
+                self.leases.release(resource);
+            } else {
+                self.lapse(resource, &outcome.reason);
+            }
             self.send_report(Report {
                 attempt: attempt.0,
                 step: job.step,
@@ -150,13 +156,12 @@ impl Manager {
                         || self.terms.unleased.contains(resource)) => {}
             // Found here, started by an earlier process of this node or from outside the cluster.
             Operation::Monitor if runs && self.needs_lease(resource) => {
-                self.leases.hold(resource, None)
+                self.leases.hold(resource, None);
             }
-            Operation::Monitor if runs => {
-                if job.action.agent.is_address() || job.leased {
-                    self.terms.unleased.insert(resource.clone());
-                }
+            Operation::Monitor if runs && (job.action.agent.is_address() || job.leased) => {
+                self.terms.unleased.insert(resource.clone());
             }
+            Operation::Monitor if runs => {}
             Operation::Monitor | Operation::Stop | Operation::MigrateTo => {
                 let gone = match job.action.operation {
                     Operation::Monitor => ExitCode::NotRunning,

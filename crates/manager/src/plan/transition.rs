@@ -13,9 +13,10 @@ use crate::graph::{Limits, Step, Transition, Work};
 use crate::io::{AbandonReason, Event, Output};
 use crate::lease::wait_of;
 use crate::local::delay::delay;
+use crate::local::own::LEASE_EXPIRED;
 use crate::local::pause::PAUSE_MAX;
 use crate::local::{ExecutorRequest, GRACE, Job};
-use crate::resource::Operation;
+use crate::resource::{ExitCode, Operation, Outcome};
 use crate::shared::report::Report;
 use crate::sync::message::Message;
 use crate::{Manager, NodeId, Situation};
@@ -474,8 +475,18 @@ impl Manager {
         self.on_lapsed();
         self.ask_for_vouchers();
         self.answer_late_stores();
-        for ended in self.local.overdue(self.now) {
+        for mut ended in self.local.overdue(self.now) {
             self.outputs.push_back(Output::Cancel(ended.attempt));
+            let action = &ended.job.action;
+            let had_lease = self.needs_lease(&action.resource)
+                && !self.terms.unleased.contains(&action.resource);
+            if action.operation == Operation::Stop
+                && had_lease
+                && self.leases.has_ended(&action.resource, self.now)
+            {
+                // The kernel has done what the executor didn't. A failed stop would keep the resource from starting elsewhere.
+                ended.outcome = Outcome::done(ExitCode::Ok).because(LEASE_EXPIRED);
+            }
             self.on_ended(ended);
         }
         self.drive();

@@ -424,7 +424,7 @@ impl Manager {
             support: self.others.support(self.now),
             absences: self.others.absences(self.now),
         };
-        self.send(&Message::Hello(hello));
+        self.send(&Message::Hello(hello.into()));
     }
 
     fn on_bytes(&mut self, from: NodeId, bytes: &[u8]) {
@@ -444,8 +444,10 @@ impl Manager {
     }
 
     fn on_message(&mut self, from: NodeId, message: Message) {
-        if let Message::Lease(terms) | Message::Hello(Hello { lease: terms, .. }) = &message {
-            self.on_lease_terms(from, terms);
+        match &message {
+            Message::Lease(terms) => self.on_lease_terms(from, terms),
+            Message::Hello(hello) => self.on_lease_terms(from, &hello.lease),
+            _ => {}
         }
         let Some(view) = &mut self.view else {
             return;
@@ -453,7 +455,7 @@ impl Manager {
         match message {
             Message::Hello(hello) if hello.view == view.id => {
                 let is_quorate = hello.quorate;
-                view.hellos.insert(from, hello);
+                view.hellos.insert(from, *hello);
                 if view.hellos.len() == view.id.members.len() {
                     self.choose_owner();
                 } else if is_quorate {

@@ -1,5 +1,6 @@
 //! Messages between the members of the group, and how they are split into parts.
 
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -92,7 +93,7 @@ pub(crate) struct Hello {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
-    Hello(Hello),
+    Hello(Box<Hello>),
     /// The newest state, sent by the member that has it.
     Snapshot {
         view: ViewId,
@@ -244,6 +245,32 @@ mod tests {
         longest: Some(Duration::ZERO),
     };
 
+    fn hello(view: &ViewId) -> Hello {
+        Hello {
+            view: view.clone(),
+            history: 9,
+            term: 4,
+            version: [0, 12, 3],
+            last_quorate_ring: 4,
+            base_digest: 5,
+            digest: 6,
+            quorate: true,
+            blind: false,
+            now: 1_700_000_000,
+            lease: terms(),
+            lease_min: Duration::from_secs(2),
+            own: NodeStatus::new("primary", FEATURE),
+            in_flight: BTreeMap::from([
+                (7, Some(("ClusterIP".to_string(), Operation::Stop))),
+                (8, None),
+            ]),
+            jobs: 4,
+            listed: BTreeMap::from([(NodeId(1), "primary".to_string())]),
+            support: vec![(NodeId(2), Duration::from_millis(30))],
+            absences: (view.ring, vec![ABSENCE]),
+        }
+    }
+
     fn messages() -> Vec<Message> {
         let view = ViewId {
             ring: RingId::new(NodeId(1), 8),
@@ -251,29 +278,7 @@ mod tests {
         };
         vec![
             Message::Lease(terms()),
-            Message::Hello(Hello {
-                view: view.clone(),
-                history: 9,
-                term: 4,
-                version: [0, 12, 3],
-                last_quorate_ring: 4,
-                base_digest: 5,
-                digest: 6,
-                quorate: true,
-                blind: false,
-                now: 1_700_000_000,
-                lease: terms(),
-                lease_min: Duration::from_secs(2),
-                own: NodeStatus::new("primary", FEATURE),
-                in_flight: BTreeMap::from([
-                    (7, Some(("ClusterIP".to_string(), Operation::Stop))),
-                    (8, None),
-                ]),
-                jobs: 4,
-                listed: BTreeMap::from([(NodeId(1), "primary".to_string())]),
-                support: vec![(NodeId(2), Duration::from_millis(30))],
-                absences: (view.ring, vec![ABSENCE]),
-            }),
+            Message::Hello(Box::new(hello(&view))),
             Message::Snapshot {
                 view,
                 state: Bytes::from_static(b"state"),

@@ -1,7 +1,7 @@
 //! Describes resource events.
 
 use ringwright_node::manager::{Change, Event, Input, Output};
-use ringwright_node::resource::WatchdogLease;
+use ringwright_node::resource::{Fencing, WatchdogLease};
 
 use super::entry::{Detail, EntryBody, Severity};
 
@@ -110,20 +110,7 @@ pub(super) fn output(output: &Output) -> EntryBody {
         )
         .at(Detail::Inputs),
         Output::Watchdog(lease) => watchdog(lease.as_ref()),
-        Output::Fence { attempt, request } => {
-            let target = request.target.clone().unwrap_or_default();
-            let (operation, agent) = (request.operation, &request.agent);
-            let text = format!("action {}: {agent} {operation} {target}", attempt.0);
-            let severity = if operation.stops_target() {
-                Severity::Warning
-            } else {
-                Severity::Plain
-            };
-            EntryBody::new("fence", text)
-                .severity(severity)
-                .with("attempt", attempt.0)
-                .with("target", target)
-        }
+        Output::Fence { attempt, request } => fence(attempt.0, request),
         Output::Changed { id, result } => match result {
             Ok(version) => EntryBody::new(
                 "changed",
@@ -137,6 +124,21 @@ pub(super) fn output(output: &Output) -> EntryBody {
             EntryBody::new("resource", event.to_string()).severity(severity(event))
         }
     }
+}
+
+fn fence(attempt: u64, request: &Fencing) -> EntryBody {
+    let target = request.target.clone().unwrap_or_default();
+    let (operation, agent) = (request.operation, &request.agent);
+    let text = format!("action {attempt}: {agent} {operation} {target}");
+    let severity = if operation.stops_target() {
+        Severity::Warning
+    } else {
+        Severity::Plain
+    };
+    EntryBody::new("fence", text)
+        .severity(severity)
+        .with("attempt", attempt)
+        .with("target", target)
 }
 
 fn watchdog(lease: Option<&WatchdogLease>) -> EntryBody {
