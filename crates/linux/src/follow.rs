@@ -11,7 +11,7 @@ use rtnetlink::{MulticastGroup, new_multicast_connection};
 use tokio::sync::watch as channel;
 use tracing::{info, warn};
 
-use crate::interfaces::{Address, Carrier, Interfaces, Link};
+use crate::interfaces::{Address, Carrier, Interfaces, Lifetime, Link};
 use crate::netlink;
 use crate::worker::ADDRESSES;
 
@@ -163,5 +163,10 @@ pub(crate) fn address(message: &AddressMessage) -> Option<Address> {
         secondary: flags.contains(AddressFlags::Secondary)
             && message.header.family == AddressFamily::Inet,
         protocol,
+        lifetime: if flags.contains(AddressFlags::Permanent) {
+            Lifetime::Forever
+        } else {
+            Lifetime::Limited
+        },
     })
 }

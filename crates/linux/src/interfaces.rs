@@ -32,6 +32,15 @@ pub struct Link {
     pub loopback: bool,
 }
 
+/// Whether the kernel removes an address by itself.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lifetime {
+    /// The address stays until a program removes it (`IFA_F_PERMANENT`).
+    Forever,
+    /// The address expires unless a program renews it.
+    Limited,
+}
+
 /// An address of an interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Address {
@@ -49,6 +58,8 @@ pub struct Address {
     pub secondary: bool,
     /// The program that added it (`IFA_PROTO`, since Linux 5.18); 0 if unknown.
     pub protocol: u8,
+    /// Whether it expires.
+    pub lifetime: Lifetime,
 }
 
 /// All interfaces and addresses of this host's network namespace.
@@ -250,6 +261,7 @@ mod tests {
             duplicate: false,
             secondary: false,
             protocol: 0,
+            lifetime: Lifetime::Forever,
         }
     }
 

@@ -205,7 +205,7 @@ async fn a_mac_that_answers_for_every_address_is_no_owner() {
     assert_eq!(ask(Operation::Start, "10.0.0.56").await, "ok");
     assert_eq!(ask(Operation::Monitor, "10.0.0.56").await, "ok");
     let refused = format!(
-        "error: 10.0.0.57 is in use on eth0's network by {OWNER}; probe_count=0 skips this check"
+        "error: 10.0.0.57 is in use on eth0's network by {OWNER}; if no other host has it, probe_count=0 skips this check"
     );
     assert_eq!(ask(Operation::Start, "10.0.0.57").await, refused);
 }

@@ -146,6 +146,39 @@ async fn a_restored_firewall_silences_nobody() {
 
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
+async fn a_new_process_removes_expired_addresses_and_leaves_those_without_a_lease() {
+    if !inside("firewall::a_new_process_removes_expired_addresses_and_leaves_those_without_a_lease")
+    {
+        return;
+    }
+    let Some((_host, held)) = holder().await else {
+        return;
+    };
+    let [saved, _] = save();
+    held[0].release().await.unwrap();
+    let unleased = AddressLease::new(held[0].spec().clone(), None, Expiry::Exact);
+    unleased.acquire(Instant::now() + TIME_LIMIT).await.unwrap();
+    // The copy lists the first address as leased. An address with a lifetime and without an entry stands for an earlier process's.
+    let since = Instant::now();
+    let lease = Lease {
+        since,
+        until: since + LEASE,
+        inherited: true,
+    };
+    let left = AddressLease::new(
+        AddressSpec::new("10.0.0.57".parse().unwrap()),
+        Some(lease),
+        Expiry::Seconds,
+    );
+    left.acquire(since + TIME_LIMIT).await.unwrap();
+    nft("-f -", &format!("flush ruleset\n{saved}"));
+    assert_eq!(Expiry::probe().0, Expiry::Exact);
+    assert_eq!(can_send(), [true; 2]);
+    assert_eq!(crate::support::entry("eth0", "10.0.0.57"), None);
+}
+
+#[tokio::test]
+#[ignore = "needs root, for network namespaces"]
 async fn a_lease_can_be_shortened() {
     if !inside("firewall::a_lease_can_be_shortened") {
         return;

@@ -92,6 +92,29 @@ fn an_address_that_has_not_got_its_lease_yet_starts_elsewhere_only_after_fencing
 }
 
 #[test]
+fn an_address_without_a_lease_on_a_lost_node_does_not_start_under_another_name() {
+    let mut c = running_with(configuration(
+        &[UNFENCED, ("maintenance-mode", "true")],
+        ADDRESS,
+    ));
+    c.crash(1)
+        .until("two", |c| c.manager(2).members().len() == 2);
+    let renamed = ADDRESS.replace("ClusterIP", "vip");
+    c.change(2, configuration(&[UNFENCED], &renamed)).unwrap();
+    assert!(!c.within(Duration::from_mins(1), |c| !c.holders("vip").is_empty()));
+    let why = c.manager(2).impossible().collect::<String>();
+    assert!(why.contains("ClusterIP may still run on node1"), "{why}");
+    // The next process doesn't know the deleted resource, so the operator is told.
+    start(&mut c, 1);
+    c.until("three", |c| c.is_whole() && c.is_settled());
+    let warnings = c.manager(2).warnings().concat();
+    assert!(
+        warnings.contains("ClusterIP was deleted, but may still run on node1"),
+        "{warnings}"
+    );
+}
+
+#[test]
 fn a_shorter_lease_does_not_apply_to_a_holder_that_has_not_heard_of_it() {
     let mut c = running_with(configuration(&[("ringwright-lease", "60s")], ADDRESS));
     c.isolate(&[1])

@@ -60,6 +60,16 @@ fn a_host_that_is_cut_off_stops_its_service_and_lives() {
 }
 
 #[test]
+fn a_node_that_keeps_crashing_does_not_delay_the_wait_for_a_reset() {
+    let mut c = cluster(5, 1, 5);
+    c.isolate(&[1]);
+    for _ in 0..5 {
+        restart(c.pass(seconds(5)).crash(5), 5);
+    }
+    assert_eq!(c.holders("web"), [2]);
+}
+
+#[test]
 fn a_host_that_keeps_its_service_is_reset_first() {
     let faults: [fn(&mut Cluster); 4] = [
         |c| _ = c.crash(1),

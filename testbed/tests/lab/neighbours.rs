@@ -116,8 +116,8 @@ fn an_address_leaves_routes_and_rules_as_they_were() {
             &format!("address add fd00::{host}/64 dev eth0 nodad {lifetime}"),
         );
     }
-    // Lifetimes are compared by their number of digits.
-    let show = "(ip -6 route; ip -o address show scope global; nft list ruleset) | sed -E 's/[0-9]{5}sec/long/g'";
+    // Lifetimes are compared by their number of digits. The kernel gives a set its default size once a rule adds to the set.
+    let show = "(ip -6 route; ip -o address show scope global; nft list ruleset) | sed -E 's/[0-9]{5}sec/long/g; /size 65535/d'";
     let before = lab.shell(1, show);
     for ip in ["fd00::99", "fd01::99"] {
         let parameters = [("ip", ip), ("nic", "eth0"), ("cidr_netmask", "64")];

@@ -13,6 +13,7 @@ use super::kernel::{self, PROTOCOL, Place, Presence, SetOutcome};
 use super::lifetime::FOREVER;
 use super::spec::AddressSpec;
 use super::{filter, redirected};
+use crate::interfaces::Lifetime;
 
 /// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease that grows by more needs a new one.
 pub(super) const LIFETIME_MARGIN: Duration = Duration::from_millis(500);
@@ -35,15 +36,28 @@ pub enum Expiry {
 
 impl Expiry {
     /// Returns the best precision that this kernel supports and, if that isn't [`Self::Exact`], the reason. Blocks for a few
-    /// system calls, and leaves the tables `ringwright` in `nf_tables`, which do nothing until an address is leased.
+    /// system calls, and leaves the tables `ringwright` in `nf_tables`, which do nothing until an address is leased. Removes addresses
+    /// that an earlier process has left here, and whose exact leases have ended.
     #[must_use]
     pub fn probe() -> (Self, Option<io::Error>) {
-        let addresses = kernel::all_addresses().unwrap_or_default().into_iter();
-        let left = addresses.filter(|address| address.protocol == PROTOCOL);
-        match filter::set_up(&left.map(|address| address.ip).collect::<Vec<_>>()) {
-            Ok(()) => (Self::Exact, None),
-            Err(error) => (Self::Seconds, Some(error)),
+        let mut left = kernel::all_addresses().unwrap_or_default();
+        // An address without a lease has to stay, whatever a saved copy of the tables says about it.
+        left.retain(|it| it.protocol == PROTOCOL && it.lifetime == Lifetime::Limited);
+        if let Err(error) = filter::set_up(&left.iter().map(|it| it.ip).collect::<Vec<_>>()) {
+            return (Self::Seconds, Some(error));
         }
+        // If the tables were flushed while neither a holder nor a guard ran, nothing else silences these addresses.
+        left.retain(|it| filter::is_leased(it.ip).is_ok_and(|is_leased| !is_leased));
+        for it in left {
+            let removed = kernel::remove(it.ip, it.link, it.prefix_len);
+            if let Err(error) = removed.and_then(|_| filter::forget(it.ip)) {
+                warn!(
+                    "the lease of {} has ended, but it can't be removed: {error}",
+                    it.ip
+                );
+            }
+        }
+        (Self::Exact, None)
     }
 
     /// Tells the packet filter about a lease, before the address is added; `None` means forever.

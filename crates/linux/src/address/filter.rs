@@ -473,13 +473,17 @@ fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     ];
     let mut batch = Batch::new();
     add_changes(&mut batch, ip, &[&before[..], &after].concat());
-    let known = renewals().timeouts.filter(|timeouts| timeouts.fit(left));
-    let timeouts = known.unwrap_or(Timeouts::around(left));
-    if known.is_none() {
-        add_renewal_rules(&mut batch, Some(timeouts));
+    // The rules for renewals take some milliseconds to write, so a start, for which clients wait, leaves them to the first renewal.
+    let fit = renewals()
+        .timeouts
+        .is_some_and(|timeouts| timeouts.fit(left));
+    if fit || !renew {
+        return batch.send();
     }
+    let timeouts = Some(Timeouts::around(left));
+    add_renewal_rules(&mut batch, timeouts);
     batch.send()?;
-    renewals().timeouts = Some(timeouts);
+    renewals().timeouts = timeouts;
     Ok(())
 }
 

@@ -40,6 +40,7 @@ mod tests {
             duplicate: false,
             secondary,
             protocol,
+            lifetime: crate::interfaces::Lifetime::Forever,
         }
     }
 

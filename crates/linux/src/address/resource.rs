@@ -206,7 +206,8 @@ impl AddressExecutor {
                         ..outcome
                     },
                     AddressError::Duplicate { .. } => {
-                        outcome.because(&format!("{error}; probe_count=0 skips this check"))
+                        let hint = "if no other host has it, probe_count=0 skips this check";
+                        outcome.because(&format!("{error}; {hint}"))
                     }
                     _ => outcome,
                 }

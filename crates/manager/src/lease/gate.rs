@@ -44,6 +44,11 @@ impl Manager {
             }
             if let Some(lease) = action.lease {
                 self.leases.begin(&action.resource, lease.until);
+            } else if action.operation == Operation::Start
+                && self.terms.may_keep.contains(&action.resource)
+            {
+                // The members haven't heard of the last stop yet, and now mustn't.
+                self.terms.unleased.insert(action.resource.clone());
             }
         }
         if !begun.is_empty() {

@@ -33,7 +33,7 @@ pub(crate) fn short_lease(
     let (text, seconds) = (base.option(LEASE)?, lease.as_secs_f32());
     if configured < lease {
         return Some(format!(
-            "{LEASE}={text}: leases last {seconds} s, the safe minimum here"
+            "{LEASE}={text}: leases last {seconds:.2} s, the safe minimum here"
         ));
     }
     let pause = pause.filter(|pause| lease < *pause)?.as_secs_f32();
@@ -64,7 +64,7 @@ mod tests {
         assert!(warned("5s").unwrap().contains("the ring waits 7.0 s"));
         assert_eq!(
             warned("1s").unwrap(),
-            "ringwright-lease=1s: leases last 3 s, the safe minimum here"
+            "ringwright-lease=1s: leases last 3.00 s, the safe minimum here"
         );
         assert_eq!(warned("12s"), None);
         // Calculations with the longest time don't overflow.

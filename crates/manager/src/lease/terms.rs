@@ -147,16 +147,23 @@ impl Manager {
         rounded_up(lengths.needed(*conditions, is_vouched))
     }
 
-    /// Notes whether a new plan starts a resource here on a lease, so that the members hear of it before the start is due.
+    /// Notes what a new plan starts here with a lease and without, so that the members hear of all starts at once, before they are due.
     pub(crate) fn expect_leases(&mut self, graph: &Graph) {
-        self.terms.expects_lease = graph.steps.iter().any(|step| match &step.work {
-            Work::Agent { node, action, .. } => {
-                *node == self.me
-                    && action.operation == Operation::Start
-                    && self.needs_lease(&action.resource)
+        self.forget_dropped_starts();
+        self.terms.expects_lease = false;
+        for step in &graph.steps {
+            let Work::Agent { node, action, .. } = &step.work else {
+                continue;
+            };
+            if *node != self.me || action.operation != Operation::Start {
+                continue;
             }
-            _ => false,
-        });
+            if self.needs_lease(&action.resource) {
+                self.terms.expects_lease = true;
+            } else if action.agent.is_address() {
+                self.terms.unleased.insert(action.resource.clone());
+            }
+        }
     }
 
     /// Notes whether all members have this node's terms by now, and adapts the terms. Call this with new evidence.
@@ -170,7 +177,9 @@ impl Manager {
         }
         if terms.spread == Spread::Known {
             terms.may_hold = terms.stated.holds;
-            terms.may_keep.clone_from(&terms.stated.unleased);
+            if terms.may_keep != terms.stated.unleased {
+                terms.may_keep.clone_from(&terms.stated.unleased);
+            }
         }
         self.state_terms();
         let Terms { stated, .. } = &self.terms;
@@ -215,9 +224,8 @@ impl Manager {
             || !self.suspended.is_empty()
             || self.terms.expects_lease && self.planning.transition.is_some()
             || self.local.awaits_lease();
-        let unleased = &self.terms.unleased;
-        if (limit, promise, holds, unleased)
-            == (stated.limit, stated.promise, stated.holds, &stated.unleased)
+        if (limit, promise, holds) == (stated.limit, stated.promise, stated.holds)
+            && !self.must_state_unleased()
         {
             return;
         }
@@ -232,6 +240,16 @@ impl Manager {
         };
         terms.spread = Spread::Sent;
         self.send(&Message::Lease(self.terms.stated.clone()));
+    }
+
+    /// Returns true if the members have to hear now of a change in what this node may hold without a lease.
+    fn must_state_unleased(&self) -> bool {
+        let Terms {
+            unleased, stated, ..
+        } = &self.terms;
+        // Each statement lists all resources. So stops are stated together when the transition ends, unless a start could depend on it.
+        let is_urgent = |id: &String| self.planning.transition.is_none() || self.needs_lease(id);
+        !unleased.is_subset(&stated.unleased) || stated.unleased.difference(unleased).any(is_urgent)
     }
 
     /// Returns how long a datagram may wait behind the ring's messages, so that vouchers still come in time; `None` without leases.

@@ -19,16 +19,45 @@ use crate::{History, Manager, NodeId};
 impl SharedState {
     /// Returns why no member may start a resource that should have a lease: an absent node may still hold it without one.
     pub(crate) fn why_kept_elsewhere(&self, resource: &str) -> Option<String> {
+        if !expires(&self.base, resource) {
+            return None;
+        }
+        // A resource that has never run may be a deleted resource's address under a new name.
+        let mut histories = self
+            .nodes
+            .values()
+            .filter_map(|it| it.resources.get(resource));
+        let is_new = histories.all(History::has_only_monitors);
+        let may_be_same =
+            |id: &&String| *id == resource || is_new && self.base.primitive(id).is_none();
         let mut absent = self
             .nodes
             .values()
             .filter(|it| it.presence == Presence::Lost);
-        let name = &absent.find(|it| it.unleased.contains(resource))?.name;
-        expires(&self.base, resource).then(|| {
-            format!(
-                "{resource} may still run on {name}, where it has no lease. Start ringwright there; or make sure that {name} is off, \
-                 and run `ringwright stonith confirm {name}`"
-            )
+        let (name, kept) =
+            absent.find_map(|it| Some((&it.name, it.unleased.iter().find(may_be_same)?)))?;
+        Some(format!(
+            "{kept} may still run on {name}, where it has no lease. Start ringwright there; or make sure that {name} is off, \
+             and run `ringwright stonith confirm {name}`"
+        ))
+    }
+
+    /// Warns of deleted resources that an earlier process of a member has left running. The member no longer knows how to stop them.
+    pub(crate) fn abandoned_warnings(&self) -> impl Iterator<Item = String> {
+        let members = self
+            .nodes
+            .values()
+            .filter(|it| it.presence == Presence::Member);
+        members.flat_map(move |node| {
+            let is_abandoned = move |id: &&String| {
+                self.base.primitive(id).is_none() && !node.resources.contains_key(*id)
+            };
+            node.unleased.iter().filter(is_abandoned).map(|id| {
+                format!(
+                    "{id} was deleted, but may still run on {}. Create it again as it was, and delete it outside maintenance",
+                    node.name
+                )
+            })
         })
     }
 }
@@ -63,12 +92,19 @@ impl Manager {
         &left | &hello.lease.unleased
     }
 
-    /// Starts running resources again in place if they have a lease and shouldn't, or the other way round.
-    pub(crate) fn follow_lease_options(&mut self) {
-        // A start without a lease may have been dropped before it began.
+    /// Forgets starts without a lease that were dropped before they began.
+    pub(super) fn forget_dropped_starts(&mut self) {
         self.terms.unleased.retain(|id| {
             self.own.resources.get(id).is_none_or(History::may_hold) || self.local.is_at_work_on(id)
         });
+    }
+
+    /// Starts running resources again in place if they have a lease and shouldn't, or the other way round.
+    pub(crate) fn follow_lease_options(&mut self) {
+        // A transition's starts are noted before they are queued.
+        if self.planning.transition.is_none() {
+            self.forget_dropped_starts();
+        }
         let base = &self.shared.base;
         let held = self.leases.held().map(|(id, _)| id);
         // A deleted resource keeps its lease until it is stopped.

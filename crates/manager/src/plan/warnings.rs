@@ -35,6 +35,10 @@ impl Manager {
             warnings.extend(self.shared.fatal_stops.warning());
         }
         warnings.extend(self.unstopped_warnings());
+        // Members state their stops when a transition ends.
+        if self.planning.transition.is_none() {
+            warnings.extend(self.shared.abandoned_warnings());
+        }
         warnings.extend(self.monitor_warnings());
         let pause = self
             .terms

@@ -260,19 +260,27 @@ impl History {
     /// effect.
     #[must_use]
     pub fn may_hold(&self) -> bool {
-        let mut records: Vec<_> = self.records.values().collect();
-        records.sort_by_key(|record| record.call);
-        records.into_iter().fold(false, |held, record| {
-            use Operation::{Demote, MigrateFrom, MigrateTo, Monitor, Promote, Start, Stop};
-            match (record.operation, record.status, record.code) {
+        use Operation::{Demote, MigrateFrom, MigrateTo, Monitor, Promote, Start, Stop};
+        let verdicts = self.records.values().filter_map(|record| {
+            let held = match (record.operation, record.status, record.code) {
                 // A missing agent holds nothing either.
                 (Stop | MigrateTo, 0, 0) | (Monitor, 0, 7) | (Monitor, _, 5) | (Monitor, 7, _) => {
                     false
                 }
                 (Start | Stop | Promote | Demote | MigrateFrom | MigrateTo | Monitor, ..) => true,
-                _ => held,
-            }
-        })
+                _ => return None,
+            };
+            Some((record.call, held))
+        });
+        let last = verdicts.max_by_key(|(call, _)| *call);
+        last.is_some_and(|(_, held)| held)
+    }
+
+    /// Returns true if the resource was at most probed here.
+    pub(crate) fn has_only_monitors(&self) -> bool {
+        self.records
+            .values()
+            .all(|record| record.operation == Operation::Monitor)
     }
 
     /// Returns the digest of its parameters if the resource certainly runs here: it was started or found here, and since
