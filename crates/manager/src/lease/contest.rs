@@ -38,21 +38,21 @@ impl Manager {
     }
 
     /// Returns true if nodes that were lost may be quorate without this node.
-    pub(super) fn is_contested(&self) -> bool {
+    pub(crate) fn is_contested(&self) -> bool {
         let is_lost = |presence| matches!(presence, Presence::Lost | Presence::Unseen);
         !self.vouching.is_majority(&self.ring.members)
             && self.shared.nodes.values().any(|it| is_lost(it.presence))
     }
 
     /// Returns true if a start has to wait until the executor has confirmed that this host is connected.
-    pub(super) fn lacks_network_check(&self, action: &Action) -> bool {
+    pub(crate) fn lacks_network_check(&self, action: &Action) -> bool {
         action.agent.starts_something()
             && self.network_checks.0.get(check_name(action)) != Some(&None)
             && self.is_contested()
     }
 
     /// Asks the executor to confirm that this host is connected, unless it has been asked.
-    pub(super) fn check_network(&mut self, action: Action) {
+    pub(crate) fn check_network(&mut self, action: Action) {
         let name = check_name(&action);
         if !self.network_checks.0.contains_key(name) {
             let attempt = self.local.next_attempt();

@@ -4,7 +4,6 @@
 //! The arithmetic is in `docs/internals/invariants.md`.
 
 pub(crate) mod contest;
-pub(crate) mod gate;
 pub(crate) mod option;
 pub(crate) mod others;
 pub(crate) mod superseded;

@@ -13,19 +13,8 @@ use serde::{Deserialize, Serialize};
 use super::timers::Lengths;
 use super::wait_of;
 use crate::resource::AttemptId;
-use crate::sync::message::LeaseTerms;
+use crate::sync::message::{Absence, LeaseTerms};
 use crate::{Instant, NodeId, RingId};
-
-/// What a member tells a new membership about a node that isn't on its ring.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Absence {
-    /// The absent node.
-    pub(crate) node: NodeId,
-    /// The node has had no evidence from a token for this long.
-    pub(crate) silent_for: Duration,
-    /// The longest lease that the node may hold, if it has promised a length.
-    pub(crate) longest: Option<Duration>,
-}
 
 /// A node's promise about the length of its leases.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

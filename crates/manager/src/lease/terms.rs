@@ -9,6 +9,7 @@ use alloc::string::String;
 use core::time::Duration;
 
 use ringwright_cib::primitive::base_id;
+use ringwright_cib::value::TIME_MAX;
 use ringwright_totem::ring::{Conditions, Visits};
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +18,7 @@ use super::timers::Lengths;
 use crate::config::options::has_leases;
 use crate::graph::{Graph, Work};
 use crate::resource::Operation;
+use crate::shared::SharedState;
 use crate::sync::message::{Hello, LeaseTerms, Message};
 use crate::{Instant, Manager, NodeId};
 
@@ -45,9 +47,9 @@ pub(crate) struct Terms {
     /// How far `stated` has got.
     spread: Spread,
     /// True if all members know that this node may hold leases.
-    pub(super) may_hold: bool,
+    pub(crate) may_hold: bool,
     /// The addresses that all members know this node may hold without a lease.
-    pub(super) may_keep: BTreeSet<String>,
+    pub(crate) may_keep: BTreeSet<String>,
     /// The resources that may be here without a lease, or are about to be.
     pub(crate) unleased: BTreeSet<String>,
     /// True if the last plan starts a resource here on a lease.
@@ -104,6 +106,24 @@ impl Terms {
     /// Returns a time within which the ring, in its present mode, has gone on without a lost node.
     pub(crate) fn outage(&self) -> Duration {
         self.lengths.needed(self.conditions, false)
+    }
+}
+
+impl SharedState {
+    /// A member has changed its terms for leases.
+    pub(crate) fn on_terms(&mut self, from: NodeId, terms: &LeaseTerms) {
+        self.raise_leases(terms);
+        if let Some(status) = self.nodes.get_mut(&from) {
+            status.unleased.clone_from(&terms.unleased);
+        }
+    }
+
+    /// Raises the lengths that the members assume for a node without a promise.
+    pub(crate) fn raise_leases(&mut self, terms: &LeaseTerms) {
+        self.lease = self.lease.max(terms.limit.min(TIME_MAX));
+        self.lease_promised = self
+            .lease_promised
+            .max(terms.promise.unwrap_or_default().min(TIME_MAX));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Turns the shared state into steps to carry out. Only this module translates placement's steps.
 
 pub(crate) mod changes;
+pub(crate) mod gate;
 pub(crate) mod leaving;
 pub(crate) mod state;
 pub(crate) mod transition;

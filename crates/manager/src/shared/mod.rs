@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_cib::primitive::base_id;
-use ringwright_cib::value::{TIME_MAX, version};
+use ringwright_cib::value::version;
 use ringwright_cib::{Cib, FEATURE_SET, Node};
 use serde::{Deserialize, Serialize};
 
@@ -27,7 +27,6 @@ use crate::NodeId;
 use crate::config::options;
 use crate::config::stored_cib::{CibVersion, StoredCib};
 use crate::resource::Operation;
-use crate::sync::message::LeaseTerms;
 
 /// The state shared by all members of a settled membership.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -302,22 +301,6 @@ impl SharedState {
                 node.resources.remove(resource);
             }
         }
-    }
-
-    /// A member has changed its terms for leases.
-    pub(crate) fn on_terms(&mut self, from: NodeId, terms: &LeaseTerms) {
-        self.raise_leases(terms);
-        if let Some(status) = self.nodes.get_mut(&from) {
-            status.unleased.clone_from(&terms.unleased);
-        }
-    }
-
-    /// Raises the lengths that the members assume for a node without a promise.
-    pub(crate) fn raise_leases(&mut self, terms: &LeaseTerms) {
-        self.lease = self.lease.max(terms.limit.min(TIME_MAX));
-        self.lease_promised = self
-            .lease_promised
-            .max(terms.promise.unwrap_or_default().min(TIME_MAX));
     }
 
     /// Returns true if a member may hold the resource.

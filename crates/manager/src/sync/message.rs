@@ -9,7 +9,6 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::lease::others::Absence;
 use crate::resource::{Operation, Ticket};
 use crate::shared::change::Change;
 use crate::shared::report::Report;
@@ -213,6 +212,17 @@ impl Parts {
     pub(crate) fn forget(&mut self, from: NodeId) {
         self.0.remove(&from);
     }
+}
+
+/// What a member tells a new membership about a node that isn't on its ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Absence {
+    /// The absent node.
+    pub(crate) node: NodeId,
+    /// The node has had no evidence from a token for this long.
+    pub(crate) silent_for: Duration,
+    /// The longest lease that the node may hold, if it has promised a length.
+    pub(crate) longest: Option<Duration>,
 }
 
 #[cfg(test)]
