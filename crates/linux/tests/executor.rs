@@ -179,29 +179,46 @@ async fn a_stuck_address_stops_with_its_lease() {
     if !inside("executor::a_stuck_address_stops_with_its_lease") || !is_exact() {
         return;
     }
+    // No other process can change a table that has an owner.
+    let own = "delete table inet ringwright; add table inet ringwright { flags owner; }";
+    let script = format!("(echo '{own}'; echo list tables; read end) | nft --interactive");
+    let lease = stop_during(&script, "table inet ringwright", Duration::from_secs(3)).await;
+    assert!(Instant::now() >= lease.until);
+}
+
+#[tokio::test]
+#[ignore = "needs root, for network namespaces"]
+async fn an_address_stops_without_new_file_descriptors() {
+    if !inside("executor::an_address_stops_without_new_file_descriptors") || !is_exact() {
+        return;
+    }
+    let limits =
+        "prlimit --pid $0 --nofile=3:; echo low; read end; prlimit --pid $0 --nofile=1024:";
+    stop_during(limits, "low", Duration::from_mins(5)).await;
+}
+
+/// Starts an address on a lease, and stops it once a shell script has printed the line `ready`. The script gets this process's id as
+/// `$0`, and its input ends after the stop.
+async fn stop_during(script: &str, ready: &str, length: Duration) -> Lease<Instant> {
     let _host = Host::beyond_eth0();
     let executor = member().await;
     let [start, stop] = [Operation::Start, Operation::Stop]
         .map(|operation| action("ocf:heartbeat:IPaddr2", operation, "ip=10.0.0.56"));
-    let lease = lease(Duration::from_secs(3));
+    let lease = lease(length);
     let started = executor.execute(&start, Some(lease)).await;
     assert_eq!(started.code, ExitCode::Ok, "{started}");
-    // This process can't open any more files until the shell reads a line.
-    let limits =
-        "prlimit --pid $0 --nofile=3:; echo low; read end; prlimit --pid $0 --nofile=1024:";
     let mut shell = Command::new("sh");
-    shell.args(["-c", limits, &std::process::id().to_string()]);
+    shell.args(["-c", script, &std::process::id().to_string()]);
     let mut shell = shell
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut line = String::new();
-    BufReader::new(shell.stdout.as_mut().unwrap())
-        .read_line(&mut line)
-        .unwrap();
+    let mut lines = BufReader::new(shell.stdout.as_mut().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().trim() == ready));
     assert_eq!(executor.execute(&stop, None).await.to_string(), "ok");
-    assert!(Instant::now() >= lease.until);
     drop(shell.stdin.take());
     shell.wait().unwrap();
+    assert_eq!(entry("eth0", "10.0.0.56"), None);
+    lease
 }
