@@ -31,7 +31,7 @@ pub fn needs_fencing(sets: &[&[NvSet]]) -> bool {
 }
 
 /// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker never starts or stops such a member: its
-/// actions wait for those of the group or clone. Sets with a rule are not considered.
+/// actions wait for the actions of the group or clone. Sets of meta-attributes that have a rule are not considered.
 pub fn is_managed_in_vain(cib: &Cib, sets: &[&[NvSet]]) -> bool {
     let is_unmanaged = |level: usize| {
         let flag = |name| {

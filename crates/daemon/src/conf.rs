@@ -237,7 +237,8 @@ fn notices(config: &Config, me: NodeId) -> Vec<String> {
     placed.collect()
 }
 
-/// Returns the keys of the file and those that the daemon adds for the local node. Looking up users may wait for a directory service.
+/// Returns the cmap keys of corosync.conf, and the keys that the daemon adds for the local node.
+/// Looking up users may wait for a directory service.
 pub(super) fn keys(config: &Config, me: NodeId) -> Cmap {
     let own = config.nodes.iter().find(|node| node.id == Some(me));
     let position = own.map_or(0, |node| node.position);

@@ -37,7 +37,7 @@ fn open() -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Sends a request, and reads the answers up to the final one.
+/// Sends a request, and reads the answers up to and including the final answer.
 fn request(
     message: RouteNetlinkMessage,
     flags: u16,

@@ -101,7 +101,7 @@ fn node(out: &mut String, node: &NodeOverview, running: usize) {
     );
 }
 
-/// Writes the attributes of the online nodes, except those that `crm_mon` shows as failures or as a node's state.
+/// Writes the attributes of the online nodes, except the attributes that `crm_mon` shows as failures or as a node's state.
 fn attributes(out: &mut String, cib: &Cib, shown: &Overview) {
     let hidden = [
         "fail-count-",

@@ -19,9 +19,10 @@ use super::spec::AddressSpec;
 use crate::interfaces::{Carrier, Interfaces};
 use crate::worker::ADDRESSES;
 
-/// How long a gateway has to answer, and how often the interface's counter is read meanwhile. Some drivers update their counters only
-/// every two seconds.
+/// How long a gateway has to answer. Some drivers update their counters only every two seconds.
 const ANSWER_TIME: Duration = Duration::from_millis(2500);
+
+/// How often the interface's counter of received frames is read while the gateway's answer is awaited.
 const READ_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The pause between two checks while the host is cut off.
@@ -74,7 +75,7 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
             return Ok(true);
         }
     }
-    // A host with nothing but a loopback interface reaches the other nodes through that.
+    // A host with nothing but a loopback interface reaches the other nodes through the loopback interface.
     Ok(links.is_empty())
 }
 

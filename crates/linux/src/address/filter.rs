@@ -3,8 +3,8 @@
 //! The kernel counts address lifetimes in whole seconds and may be a second late. Its packet filter is exact. A leased address is
 //! in two sets of the table `ringwright`: in `leased` until the lease expires, and in `floating` for as long after that as the
 //! kernel may keep the address. An address that is in `floating` but not in `leased` neither receives nor sends anything: no ARP,
-//! no neighbour discovery, no packets, not even those that the host translates and forwards. Both entries expire on their own, whatever
-//! happens to this process. A packet renews them ([`super::renewal`]); a transaction only does so if that fails.
+//! no neighbour discovery, no packets, not even packets that the host translates and forwards. Both entries expire on their own, whatever
+//! happens to this process. A packet renews the entries ([`super::renewal`]); a transaction only renews them if the packet fails.
 //!
 //! Another host of the same cluster and network can also revoke a lease ([`super::revoke`]). Whatever happens to this process,
 //! the rules themselves answer two requests and add an entry to the set `revoked`. While that entry exists, every address in
@@ -152,7 +152,7 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     if !is_in_force()? {
         return Ok(false);
     }
-    // The lock keeps a packet for an earlier end from overtaking this one.
+    // The lock keeps another thread's renewal, with an earlier end, from overtaking this renewal and shortening the lease.
     let mut renewals = renewals();
     let until = renewals.ends.get(&ip).map_or(until, |end| until.max(*end));
     let sent = Instant::now();

@@ -61,7 +61,7 @@ pub(super) struct State {
     is_granted: bool,
     /// The guard knows of `lease`.
     is_guarded: bool,
-    /// When the address's lifetime ends, if it may be a long one.
+    /// When the lifetime that the kernel has for the address ends. Known whenever that lifetime may far outlast the lease.
     lifetime_end: Option<Instant>,
     /// Whether this host may be cut off without knowing, while another host still holds the address.
     pub(super) doubt: Doubt,
