@@ -1,6 +1,8 @@
-//! A ring in memory: datagrams arrive immediately and in order.
+//! Subjects of the benchmarks. [`compare`] measures membership protocols against each other. [`Ring`] is a ring in memory, whose
+//! datagrams arrive immediately and in order.
 
 pub mod cluster;
+pub mod compare;
 pub mod managed;
 
 use std::collections::VecDeque;

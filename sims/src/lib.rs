@@ -20,7 +20,6 @@ pub mod schedule;
 pub mod script;
 mod settings;
 pub mod setup;
-pub mod stability;
 mod start;
 mod step;
 pub mod sweep;

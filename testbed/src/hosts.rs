@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::time::Duration;
@@ -36,11 +37,20 @@ exec sh -c 'while :; do sleep 1000000; done' >/dev/null 2>&1
 /// A set of hosts on one bridge. Each has its own network, processes and mounts, so a program that kills by name stays on its host.
 ///
 /// Sets are isolated from each other, and may use the same addresses. All their state is in the kernel and in files, so several processes
-/// can work on one set. It needs root, iproute2 and iptables.
+/// can work on one set. It needs root and iproute2, and iptables to drop packets.
 #[derive(Debug)]
 pub struct Hosts {
     name: String,
     directory: PathBuf,
+}
+
+/// What hosts have sent to the switch, of any protocol.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Sent {
+    /// The number of packets.
+    pub packets: u64,
+    /// The length of the packets, with their Ethernet headers.
+    pub bytes: u64,
 }
 
 /// Returns the address that a host has on `eth0`, in 192.168.56.0/24.
@@ -295,10 +305,17 @@ impl Hosts {
 
     /// Sends a signal to the command with this name, and waits at most 5 s for its end.
     pub fn end(&self, host: usize, name: &str, signal: &str) {
-        let Some(id) = self.process(host, name) else {
+        if self.send(host, name, signal) {
+            self.wait(host, name);
+        }
+    }
+
+    /// Waits at most 5 s for the end of the command with this name.
+    pub fn wait(&self, host: usize, name: &str) {
+        // An ending process has already lost its network, by which `process` would recognise it.
+        let Ok(id) = fs::read_to_string(self.dir(host).join(format!("{name}.pid"))) else {
             return;
         };
-        self.send(host, name, signal);
         // Its files and sockets are only closed when its last thread has ended.
         let runs = || {
             let status = fs::read_to_string(format!("/proc/{id}/status"));
@@ -327,6 +344,23 @@ impl Hosts {
                 .chain(arguments.split(' '))
                 .collect::<Vec<_>>(),
         )
+    }
+
+    /// Returns what all hosts have sent on `eth0` so far.
+    pub fn sent(&self) -> Sent {
+        let table = self.within(HUB, || fs::read_to_string("/proc/thread-self/net/dev"));
+        let mut sent = Sent::default();
+        // What a host sends, its port receives. The first two columns count that.
+        for line in table
+            .unwrap()
+            .lines()
+            .filter(|it| it.trim_start().starts_with('p'))
+        {
+            let mut columns = line.split_once(':').unwrap().1.split_whitespace();
+            sent.bytes += columns.next().unwrap().parse::<u64>().unwrap();
+            sent.packets += columns.next().unwrap().parse::<u64>().unwrap();
+        }
+        sent
     }
 
     /// Takes a host's port of the bridge down. Its own interface stays up.
@@ -376,6 +410,8 @@ fn must(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program)
         .args(arguments)
         .stdin(Stdio::null())
+        // In a group of its own, a second Ctrl-C doesn't keep it from removing a host.
+        .process_group(0)
         .output();
     let output = output.unwrap_or_else(|e| panic!("{program}: {e}"));
     let errors = String::from_utf8_lossy(&output.stderr);

@@ -1,3 +1,5 @@
+//! **Internal to ringwright: any release may change it.**
+//!
 //! Real hosts and daemons for tests and measurements. Everything here panics if it fails, as a test does.
 //!
 //! | to test | use | root |
@@ -13,11 +15,13 @@ pub mod alone;
 mod hosts;
 mod lab;
 mod loopback;
+mod machine;
 mod programs;
 mod view;
 
-pub use hosts::{HUB, Hosts, address};
+pub use hosts::{HUB, Hosts, Sent, address};
 pub use lab::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT, TIME_LIMIT, ringwright_node};
 pub use loopback::{Daemon, Loopback};
-pub use programs::program;
+pub use machine::{check_machine, stop_on_interrupt};
+pub use programs::{is_installed, program};
 pub use view::View;

@@ -9,7 +9,7 @@ fn directory() -> PathBuf {
     let mut path =
         env::var_os("RINGWRIGHT").map_or_else(|| env::current_exe().unwrap(), PathBuf::from);
     path.pop();
-    if path.ends_with("deps") {
+    if path.ends_with("deps") || path.ends_with("examples") {
         path.pop();
     }
     path
@@ -24,6 +24,11 @@ pub fn program(name: &str) -> PathBuf {
         path.display()
     );
     path
+}
+
+/// Returns true if a host would find a program by this name.
+pub fn is_installed(name: &str) -> bool {
+    env::split_paths(&search_path()).any(|directory| directory.join(name).is_file())
 }
 
 /// Returns a value for `PATH` in which these programs come first.

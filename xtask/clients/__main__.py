@@ -8,12 +8,11 @@
   pacemaker   starting Dummy resources, and recovering them from a killed node; takes minutes, and runs once
 
 Both daemons run with their defaults. RINGWRIGHT names a program that is already built, LAB the set of hosts. --docs updates
-docs/measurements/performance.md.
+docs/measurements/tables/clients.txt.
 """
 
 import argparse
 import os
-import re
 import statistics
 import subprocess
 import sys
@@ -170,9 +169,7 @@ def main():
     output = "\n".join(table(figures)) + "\n"
     print(output, end="")
     if options.docs:
-        document = ROOT / "docs/measurements/performance.md"
-        block = f"<!-- clients -->\n```text\n$ cargo xtask clients\n{output}```\n<!-- /clients -->"
-        document.write_text(re.sub(r"<!-- clients -->.*?<!-- /clients -->", lambda _: block, document.read_text(), flags=re.DOTALL))
+        (ROOT / "docs/measurements/tables/clients.txt").write_text(f"$ cargo xtask clients\n{output}")
 
 
 main()

@@ -7,7 +7,7 @@
 Three nodes each, on loopback addresses of this machine and on the disk of the temporary directory; every write is stored by a majority
 before it is acknowledged. Ringwright is `crates/ringwright/examples/map.rs`, etcd is Debian's `etcd-server` with its defaults. Both have the
 same clients (`load`), in turn. Beside them: a server that answers without storing anything, and ringwright and openraft with their callers
-in one process. --docs updates docs/measurements/performance.md.
+in one process. --docs updates docs/measurements/tables/replicas.txt.
 
 --faults runs the map on three hosts of the testbed under random kills, pauses, cuts and power-offs, and checks that every acknowledged
 command is there, once. It needs root. --sabotage loses or repeats commands on purpose, so the run must fail.
@@ -207,10 +207,7 @@ def compare(options):
     output = "\n".join(table(results, options)) + "\n"
     print(output, end="")
     if options.docs:
-        document = ROOT / "docs/measurements/performance.md"
-        block = f"<!-- replicas -->\n```text\n$ cargo xtask replicas\n{output}```\n<!-- /replicas -->"
-        text = re.sub(r"<!-- replicas -->.*?<!-- /replicas -->", lambda _: block, document.read_text(), flags=re.DOTALL)
-        document.write_text(text)
+        (ROOT / "docs/measurements/tables/replicas.txt").write_text(f"$ cargo xtask replicas\n{output}")
 
 
 def main():

@@ -15,7 +15,7 @@ const TASKS: &[(&str, &str)] = &[
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
         "clients",
-        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates docs/measurements/performance.md",
+        "programs written for corosync on both daemons: latency, idle clients, Pacemaker; --docs updates its table in docs/measurements",
     ),
     (
         "dashboard",
@@ -79,7 +79,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "performance",
-        "update docs/measurements/performance.md and docs/measurements/scale.md; SECTION",
+        "update the tables and plots in docs/measurements; TABLE",
     ),
     (
         "pictures",
@@ -91,7 +91,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "replicas",
-        "a replicated map, compared with etcd (--docs updates docs/measurements/performance.md), or under faults (--faults MINUTES)",
+        "a replicated map, compared with etcd (--docs updates its table in docs/measurements), or under faults (--faults MINUTES)",
     ),
     (
         "sanitize",

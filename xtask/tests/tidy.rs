@@ -85,7 +85,7 @@ fn packages_have_only_allowed_dependencies() {
         ),
         (
             "lab",
-            "cib totem knet node config ringwright term sims trace explain",
+            "cib totem knet node config ringwright term sims trace explain testbed",
         ),
         ("trace", "totem knet node ringwright term sims"),
         ("logs", "config term"),
@@ -99,7 +99,10 @@ fn packages_have_only_allowed_dependencies() {
             "map totem knet node config ringwright placement turmoil",
         ),
         ("model", "node sims"),
-        ("benches", "totem knet node placement sims"),
+        (
+            "benches",
+            "totem knet node placement sims term trace testbed",
+        ),
         ("board", "ringwright"),
         ("demo", "totem config"),
         ("testbed", ""),

@@ -3,7 +3,6 @@
 //! `ringwright explain` and the other commands here start it; users never type its name. Production hosts don't need it.
 
 mod bench;
-mod chart;
 mod command;
 mod sim;
 

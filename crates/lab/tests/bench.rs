@@ -11,76 +11,89 @@ use support::run;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_ringwright-lab");
 
-/// Runs a benchmark. Returns its output, and the runs and the chart that it wrote.
-fn bench(args: &str) -> (String, Vec<Value>, String) {
+/// The corosync.conf of the report that this project began with.
+const REPORT: &str = include_str!("../../../sims/src/scenario/conf/report.conf");
+/// Options that keep a run short.
+const SHORT: &str = "--seeds 2 --hours 0.1";
+
+/// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit status, the output, the errors and
+/// the directory.
+fn convergence(conf: &str, args: &str) -> (i32, String, String, tempfile::TempDir) {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let args = format!("{args} --json runs.json --svg picture.svg");
+    fs::write(dir.path().join("my.conf"), conf).expect("a writable directory");
+    let args = format!("convergence {SHORT} {args}");
     let args: Vec<&str> = args.split(' ').collect();
     let (status, out, err) = run(PROGRAM, "bench", dir.path(), &args, b"");
-    assert_eq!((status, err.as_str()), (0, ""), "{out}");
-    let read = |name: &str| fs::read_to_string(dir.path().join(name)).expect("a file");
-    let runs = serde_json::from_str(&read("runs.json")).expect("JSON");
-    (out, runs, read("picture.svg"))
+    assert!(out.lines().all(|line| line.chars().count() <= 100), "{out}");
+    (status, out, err, dir)
+}
+
+/// Returns a text with its lines joined.
+fn unwrapped(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
-fn corosync_waits_for_killed_nodes_but_not_for_leaving_ones() {
-    let (out, runs, svg) = bench(
-        "convergence --nodes 3,4 --faults kill,leave --as corosync-3.1.7 --token 1000 --token-coefficient 0 --seeds 2",
-    );
-    assert_eq!(out.lines().count(), 1 + 2 * 2, "{out}");
-    assert_eq!(runs.len(), 2 * 2 * 2);
-    for run in &runs {
-        let seconds = run["seconds"].as_f64().expect("a ring");
-        // A second for the token, 1.2 s for consensus.
-        let expected = match run["fault"].as_str() {
-            Some("kill") => 2.0..3.0,
-            _ => 0.0..0.1,
-        };
-        assert!(expected.contains(&seconds), "{run}");
-        assert!(run["datagrams"].as_u64() > Some(0), "{run}");
-    }
-    assert!(svg.starts_with("<svg "), "{svg}");
-    for shown in [
-        "kill: time to the new ring",
-        "corosync 3.1.7",
-        "predicted",
-        "prefers-color-scheme: dark",
+fn the_reports_file_is_answered_in_words_and_tables() {
+    let args = "--conf my.conf --faults cold-start,kill,crashes --token 1000 --json runs.json --svg token.svg";
+    let (status, out, err, dir) = convergence(REPORT, args);
+    assert_eq!(status, 0, "{err}");
+    let text = unwrapped(&out);
+    for said in [
+        "With my.conf and 3 nodes, ringwright detects failures fast. Under Pacemaker",
+        "When a node's process is killed, there is no ring for",
+        "there is no quorum for as long as the fault lasts",
+        "no healthy node was excluded",
+        "over udpu, with a token timeout of 3.65 s",
     ] {
-        assert!(svg.contains(shown), "{shown} is not in {svg}");
+        assert!(text.contains(said), "`{said}` is not in {out}");
     }
-    // Curves of two faults in two measures: CPU time isn't predicted.
-    assert_eq!(svg.matches(r#"class="formula c0""#).count(), 2 * 2);
-    // The marks of two numbers of nodes, of two faults in three measures, and one in the legend.
-    assert_eq!(svg.matches("<circle").count(), 2 * 2 * 3 + 1);
+    let read = |name: &str| fs::read_to_string(dir.path().join(name)).expect("a file");
+    let runs: Vec<Value> = serde_json::from_str(&read("runs.json")).expect("JSON");
+    let cuts_with_token = runs.iter().filter(|run| run["token"] == 1000);
+    let seconds: Vec<_> = cuts_with_token
+        .map(|run| run["measurement"]["seconds"].as_f64())
+        .collect();
+    // Both programs wait for a token timeout of 1.65 s and a consensus timeout of 1.98 s.
+    assert_eq!(seconds.len(), 2);
+    assert!(
+        seconds.iter().all(|it| (Some(3.2)..Some(3.8)).contains(it)),
+        "{seconds:?}"
+    );
+    assert!(read("token.svg").contains("ringwright, patient"));
 }
 
 #[test]
-fn same_seeds_give_same_measurements() {
-    let args = "convergence --nodes 5 --faults boot,heal --loss 5 --seeds 2 --jobs 2";
-    let without_processor = |mut runs: Vec<Value>| {
-        for run in &mut runs {
-            run["processor"].take();
-        }
-        runs
-    };
-    let [one, other] = [(); 2].map(|()| without_processor(bench(args).1));
+fn a_file_with_timers_is_not_measured_as_fast() {
+    let conf = REPORT.replace("version: 2", "version: 2\n token: 5000");
+    let (_, out, ..) = convergence(&conf, "--conf my.conf --faults kill --token none");
+    let text = unwrapped(&out);
+    assert!(
+        text.contains("ringwright is patient") && !text.contains("fast"),
+        "{out}"
+    );
+    assert!(text.contains("a token timeout of 5.65 s"), "{out}");
+}
+
+#[test]
+fn the_same_options_give_the_same_figures() {
+    let args = "--nodes 4 --faults heal --loss 5 --token none --jobs 2";
+    let [one, other] = [(); 2].map(|()| convergence("", args).1);
+    assert!(one.contains("5 % loss"), "{one}");
     assert_eq!(one, other);
 }
 
 #[test]
-fn ring_only_changes_under_loss() {
-    let (out, runs, _) = bench(
-        "changes --nodes 3 --as corosync-3.1.7 --loss 0,50 --pause 50 --token-coefficient 0 --seconds 300 --seeds 1",
-    );
-    assert_eq!(out.lines().count(), 1 + 3, "{out}");
-    let changes: Vec<_> = runs
-        .iter()
-        .map(|run| run["seen"]["changes"].as_u64())
-        .collect();
-    assert_eq!((changes[0], changes[2]), (Some(0), Some(0)), "{runs:?}");
-    assert!(changes[1] > Some(0), "{runs:?}");
-    assert!(runs[2]["seen"]["pauses"].as_u64() > Some(0), "{runs:?}");
+fn a_file_without_a_cluster_is_refused() {
+    for (conf, args) in [
+        ("totem {\n", "--conf my.conf"),
+        ("", "--conf my.conf"),
+        ("", "--conf missing.conf"),
+    ] {
+        let (status, out, err, _) = convergence(conf, args);
+        assert_eq!((status, out.as_str()), (2, ""), "{err}");
+        assert!(err.contains(".conf"), "{err}");
+    }
 }
 
 #[test]
@@ -90,7 +103,8 @@ fn invalid_options_are_rejected() {
         "convergence --nodes 385",
         "convergence --faults flood",
         "convergence --loss 101",
-        "changes --seeds 0",
+        "convergence --seeds 0",
+        "convergence --conf my.conf --nodes 5",
         "lab --nodes 1",
         "throughput --sizes 0",
         "throughput --sizes 2000000",

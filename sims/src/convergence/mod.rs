@@ -1,330 +1,155 @@
-//! Measures how long a cluster takes to adapt to a change, and how much it sends meanwhile, in virtual time.
+//! Measures how long the members of a cluster take to agree on a change, for any membership protocol.
+//!
+//! A [`Trial`] takes a cluster through one [`Scenario`] on a network with a given [`Profile`]. It only knows the cluster through the
+//! trait [`Driver`], so the same code measures ringwright and the model of corosync ([`Totem`]), other libraries, and real processes.
+//!
+//! A *view* is the list of members that one node reports. The *healthy* nodes are the nodes that the scenario doesn't harm.
 
-mod fault;
-mod rings;
+mod experiment;
+mod profile;
+mod scenario;
+mod spans;
+mod totem;
+mod views;
 
-use std::collections::BTreeMap;
-use std::fmt::Write;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ringwright_node::{Instant, NodeId};
+use ringwright_node::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::Rng;
-use crate::host::Traffic;
-use crate::implementation::Implementation;
-use crate::run::run_until;
-use crate::script::{Link, Store, Verb};
-use crate::settings::Settings;
-use crate::setup::{Setup, SetupError};
-use crate::step::Step;
-use crate::world::World;
+use crate::script::Verb;
 
-pub use fault::{Fault, UnknownFault};
-use rings::Rings;
+pub use profile::Profile;
+pub use scenario::{LASTING, Scenario};
+pub use totem::{Totem, TotemError, default_conf};
 
-/// The time within which all nodes of a boot start.
-pub const BOOT: Duration = Duration::from_millis(100);
-/// The minimum time that a ring is idle before the fault.
-const QUIET: Duration = Duration::from_secs(1);
+/// A cluster under measurement: its nodes, the network between them, and a clock.
+pub trait Driver {
+    /// Returns the ids of all nodes in ascending order, whether they run or not.
+    fn nodes(&self) -> Vec<NodeId>;
 
-/// The nodes and the network of a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Site {
-    /// The implementation that all machines run.
-    pub implementation: Implementation,
-    /// The number of nodes, 1 to 384.
-    pub nodes: u32,
-    /// `totem.token`, ms; 0 means the default.
-    pub token: u32,
-    /// `totem.token_coefficient`, ms for each node beyond two; corosync's default is 650.
-    pub token_coefficient: u32,
-    /// True if `totem.failure_detection` is `patient`, false if it is `fast`.
-    pub is_patient: bool,
-    /// True if the transport is knet, without encryption; false for udpu.
-    pub is_knet: bool,
-    /// The datagrams lost per thousand from the fault on, in every direction.
-    pub loss: u32,
-    /// The minimum latency of a datagram, µs; up to the same amount is added at random.
-    pub latency: u32,
+    /// Returns the time since the cluster was created.
+    fn now(&self) -> Duration;
+
+    /// Applies these verbs at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Stall`, `Resume` and `Link`.
+    fn apply(&mut self, verbs: &[Verb]);
+
+    /// Runs until a node reports something. Returns `None` if the clock reaches `until` first.
+    fn next_report(&mut self, until: Duration) -> Option<Report>;
+
+    /// Returns the bytes that all nodes have sent so far, with the headers of Ethernet, IP and UDP.
+    fn bytes_sent(&self) -> u64;
 }
 
-/// A single measurement of a change.
+/// A change in what a node tells the program that uses it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Report {
+    /// The time of the change, on the driver's clock.
+    pub at: Duration,
+    /// The node that reports.
+    pub node: NodeId,
+    /// What has changed.
+    pub change: Change,
+}
+
+/// The content of a [`Report`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// The node has a new view.
+    View {
+        /// The members in ascending order, including the node itself.
+        members: Vec<NodeId>,
+        /// The representative and the sequence number of a Totem ring. `None` for gossip, which doesn't number its views.
+        ring: Option<(NodeId, u64)>,
+    },
+    /// The node has given up its ring, and orders no messages until its next view.
+    RingLost {
+        /// When the ring stopped working. This is earlier than the report if the node has waited for a lost token.
+        since: Duration,
+    },
+    /// The node has gained (`true`) or lost quorum.
+    Quorum(bool),
+}
+
+/// How long a trial waits for a protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Waits {
+    /// The time that a new cluster runs before anything is measured, so that adaptive failure detectors have their samples.
+    pub warm_up: Duration,
+    /// The interval at which nodes look for lost members. A cut ends at a random point of this interval.
+    pub reconnect: Duration,
+    /// The time after which views that still differ count as never converging.
+    pub limit: Duration,
+}
+
+impl Default for Waits {
+    /// Returns 10 s to warm up, 10 s to reconnect, and a limit of five minutes.
+    fn default() -> Self {
+        Self {
+            warm_up: Duration::from_secs(10),
+            reconnect: Duration::from_secs(10),
+            limit: Duration::from_mins(5),
+        }
+    }
+}
+
+/// One measurement. The cluster forms, warms up, idles, and then suffers the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Trial {
-    /// The cluster.
-    pub site: Site,
-    /// The fault.
-    pub fault: Fault,
-    /// The seed of all random choices: the affected node, the time of the fault, latencies and losses.
+    /// What happens to the cluster.
+    pub scenario: Scenario,
+    /// The network.
+    pub profile: Profile,
+    /// Seconds for which the cluster is observed before the scenario, with no faults but those of the profile.
+    pub idle_seconds: u32,
+    /// Chooses the affected nodes, the stalls and the timing of the fault. Equal seeds give every protocol the same faults.
     pub seed: u64,
 }
 
-/// The result of a measurement.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Measurement {
-    /// Time from the change until the last remaining node has installed the ring of all remaining nodes; `None` if that takes
-    /// longer than ten rounds of the protocol's own timers plus a minute.
-    pub time: Option<Duration>,
-    /// The traffic of all daemons in that time.
-    pub traffic: Traffic,
-    /// The number of rings that any node installed in that time.
-    pub rings: usize,
-}
-
-impl Site {
-    /// Returns the corosync.conf of all machines.
-    #[must_use]
-    pub fn conf(&self) -> String {
-        let Self {
-            token,
-            token_coefficient,
-            ..
-        } = self;
-        let detection = if self.is_patient { "patient" } else { "fast" };
-        let transport = if self.is_knet { "knet" } else { "udpu" };
-        let mut conf = format!(
-            "totem {{\n version: 2\n cluster_name: bench\n transport: {transport}\n secauth: off\n token: {token}\n \
-             token_coefficient: {token_coefficient}\n failure_detection: {detection}\n}}\nquorum {{\n provider: corosync_votequorum\n}}\nnodelist {{\n"
-        );
-        // The network reserved for benchmarks.
-        let base = u32::from(Ipv4Addr::new(198, 18, 0, 0));
-        for node in 1..=self.nodes {
-            let address = Ipv4Addr::from(base + node);
-            let _ = writeln!(
-                conf,
-                " node {{\n  ring0_addr: {address}\n  nodeid: {node}\n  name: n{node}\n }}"
-            );
-        }
-        conf.push_str("}\n");
-        conf
-    }
-
-    /// Returns the settings for a world of such machines.
-    pub(crate) fn settings(&self, seed: u64) -> Result<Settings, SetupError> {
-        let setup = Setup::from_conf(&self.conf(), self.implementation, &BTreeMap::new())?;
-        Ok(Settings::from_setup(setup, seed))
-    }
-
-    /// Returns the link properties, which are the same between any two machines.
-    pub(crate) fn link(&self, loss: u32) -> Link {
-        let latency = Duration::from_micros(self.latency.into());
-        Link {
-            loss,
-            delay: latency,
-            jitter: latency,
-            ..Link::default()
-        }
-    }
-}
-
 impl Trial {
-    /// Runs the measurement.
-    pub fn run(&self) -> Result<Measurement, SetupError> {
-        Ok(self.prepare()?.run())
-    }
-
-    /// Runs everything that comes before the change.
-    pub fn prepare(&self) -> Result<Prepared, SetupError> {
-        let settings = self.site.settings(self.seed)?;
-        let limit = time_limit(&settings);
-        let mut experiment = Experiment::new(*self, &settings);
-        let is_ready = experiment.prepare(limit);
-        Ok(Prepared {
-            experiment,
-            is_ready,
-            limit,
-        })
+    /// Runs the trial on a cluster in which no node has started yet.
+    pub fn run(&self, driver: &mut dyn Driver, waits: Waits) -> Measurement {
+        experiment::run(self, driver, waits)
     }
 }
 
-/// A cluster just before the change.
-#[derive(Debug)]
-pub struct Prepared {
-    experiment: Experiment,
-    /// True if the rings needed for the change have formed.
-    is_ready: bool,
-    limit: Duration,
+/// The result of a [`Trial`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Measurement {
+    /// Seconds until all healthy nodes have the same, correct view. For a rolling restart it is the mean for one node, and for a
+    /// [lasting](Scenario::is_lasting) fault the total time without such a view. `None` if the views didn't converge within the
+    /// limit, whether after the fault or already when the cluster started.
+    pub seconds: Option<f64>,
+    /// What happened while the cluster was idle.
+    pub idle: Period,
+    /// What happened from the fault on.
+    pub fault: Period,
 }
 
-impl Prepared {
-    /// Applies the change, and waits for its effect.
-    #[must_use]
-    pub fn run(self) -> Measurement {
-        let Self {
-            mut experiment,
-            is_ready,
-            limit,
-        } = self;
-        let (from, before) = (experiment.world.now(), experiment.world.traffic());
-        if !is_ready {
-            return experiment.measured(from, before, None);
-        }
-        let all = experiment.all.clone();
-        experiment.set_links(&all, experiment.trial.site.loss);
-        experiment.inject_fault();
-        let wanted = experiment
-            .trial
-            .fault
-            .rings_after(&experiment.all, experiment.one);
-        let until = experiment
-            .rings
-            .until(&mut experiment.world, &wanted, from + limit);
-        experiment.measured(from, before, until)
-    }
+/// What happened in one part of a trial.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Period {
+    /// The length of the period in seconds.
+    pub seconds: f64,
+    /// The number of different views that healthy nodes changed to.
+    pub views: u32,
+    /// How often a healthy node was excluded: a node that still saw most healthy nodes dropped it, or it lost sight of most itself.
+    pub exclusions: u32,
+    /// The bytes that all nodes sent, with the headers of Ethernet, IP and UDP.
+    pub bytes: u64,
+    /// What the period cost the users of a ring; `None` for gossip.
+    pub outage: Option<Outage>,
 }
 
-/// Returns the time limit for a change: ten rounds of the protocol's own timers, and a minute.
-fn time_limit(settings: &Settings) -> Duration {
-    10 * (settings.timing.token() + settings.timing.consensus()) + Duration::from_mins(1)
-}
-
-/// A cluster before, during and after a change.
-#[derive(Debug)]
-struct Experiment {
-    trial: Trial,
-    world: Step,
-    rings: Rings,
-    all: Vec<NodeId>,
-    /// The affected node.
-    one: NodeId,
-    rng: Rng,
-    /// The token rotation time of an idle ring.
-    period: Duration,
-}
-
-impl Experiment {
-    fn new(trial: Trial, settings: &Settings) -> Self {
-        let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
-        let all = settings.ids();
-        let mut experiment = Self {
-            trial,
-            world: Step::new(settings),
-            rings: Rings::default(),
-            one: *rng.pick(&all),
-            all,
-            rng,
-            period: settings.timing.hold(),
-        };
-        let all = experiment.all.clone();
-        experiment.set_links(&all, 0);
-        experiment
-    }
-
-    /// Runs everything that comes before the change. Returns false if no ring formed.
-    fn prepare(&mut self, limit: Duration) -> bool {
-        let (all, one) = (self.all.clone(), self.one);
-        let started = match self.trial.fault {
-            Fault::Boot => return true,
-            Fault::Join => fault::without(&all, one),
-            _ => all.clone(),
-        };
-        if !self.form_ring(&started, limit) {
-            return false;
-        }
-        if self.trial.fault == Fault::Heal {
-            self.cut(&fault::without(&all, one), &[one]);
-            if !self.until(&[fault::without(&all, one), vec![one]], limit) {
-                return false;
-            }
-        }
-        // Spread the fault evenly over the ring's own period.
-        let quiet = QUIET + self.rng.duration(2 * self.period);
-        let until = self.world.now() + quiet;
-        run_until(&mut self.world, until);
-        true
-    }
-
-    /// Forms a ring by merging isolated groups two by two. Otherwise every node would notify all others of each node that it
-    /// discovers: n³ datagrams.
-    fn form_ring(&mut self, nodes: &[NodeId], limit: Duration) -> bool {
-        self.cut(nodes, nodes);
-        self.start(nodes);
-        let mut width = 1;
-        loop {
-            let groups: Vec<_> = nodes.chunks(width).map(<[_]>::to_vec).collect();
-            for group in &groups {
-                self.set_links(group, 0);
-            }
-            if !self.until(&groups, limit) {
-                return false;
-            }
-            if groups.len() == 1 {
-                let all = self.all.clone();
-                self.set_links(&all, 0);
-                return true;
-            }
-            width *= 2;
-        }
-    }
-
-    fn until(&mut self, wanted: &[Vec<NodeId>], limit: Duration) -> bool {
-        let limit = self.world.now() + limit;
-        self.rings.until(&mut self.world, wanted, limit).is_some()
-    }
-
-    fn inject_fault(&mut self) {
-        let (all, one) = (self.all.clone(), self.one);
-        match self.trial.fault {
-            Fault::Boot => self.start(&all),
-            Fault::Join => self.start(&[one]),
-            Fault::Leave => self.world.apply(&Verb::Leave(one)),
-            Fault::Kill => self.world.apply(&Verb::Crash(one)),
-            Fault::Cut => self.cut(&fault::without(&all, one), &[one]),
-            // The links are the same everywhere again.
-            Fault::Heal => {}
-            Fault::Halves => {
-                let (one, other) = fault::halves(&all);
-                self.cut(one, other);
-            }
-        }
-    }
-
-    /// Starts nodes one after another within [`BOOT`], or a single one at once.
-    fn start(&mut self, nodes: &[NodeId]) {
-        let from = self.world.now();
-        let alone = nodes.len() == 1;
-        let late = |rng: &mut Rng| {
-            if alone {
-                Duration::ZERO
-            } else {
-                rng.duration(BOOT)
-            }
-        };
-        let mut starts: Vec<_> = nodes
-            .iter()
-            .map(|&node| (from + late(&mut self.rng), node))
-            .collect();
-        starts.sort_unstable();
-        for (at, node) in starts {
-            run_until(&mut self.world, at);
-            let store = Store::Kept;
-            self.world.apply(&Verb::Start { node, store });
-        }
-    }
-
-    /// Gives all links between these nodes the same properties.
-    fn set_links(&mut self, nodes: &[NodeId], loss: u32) {
-        let (from, to) = (nodes.to_vec(), nodes.to_vec());
-        let link = self.trial.site.link(loss);
-        self.world.apply(&Verb::Link { from, to, link });
-    }
-
-    fn cut(&mut self, one: &[NodeId], other: &[NodeId]) {
-        for (from, to) in [(one, other), (other, one)] {
-            let (from, to, link) = (from.to_vec(), to.to_vec(), Link::cut());
-            self.world.apply(&Verb::Link { from, to, link });
-        }
-    }
-
-    fn measured(&self, from: Instant, before: Traffic, until: Option<Instant>) -> Measurement {
-        Measurement {
-            time: until.map(|until| until.since(from)),
-            traffic: self.world.traffic() - before,
-            rings: self.rings.formed_since(from),
-        }
-    }
+/// The time for which a Totem cluster didn't serve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Outage {
+    /// Seconds in which no ring with at least half of the healthy nodes passed its token.
+    pub without_ring: f64,
+    /// Seconds in which no healthy node reported quorum.
+    pub without_quorum: f64,
+    /// True if quorum was still missing when the period ended.
+    pub ends_without_quorum: bool,
 }
 
 #[cfg(test)]

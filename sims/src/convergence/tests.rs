@@ -1,72 +1,243 @@
-//! Tests of the measurements in virtual time.
+//! Tests of the measures, first on made-up reports and then on simulated rings.
 
+use std::net::Ipv4Addr;
+
+use super::views::{Role, Views};
 use super::*;
+use crate::implementation::Implementation;
 
-fn trial(implementation: Implementation, fault: Fault) -> Trial {
-    let site = Site {
-        implementation,
-        nodes: 4,
-        token: 1000,
-        is_patient: false,
-        is_knet: false,
-        token_coefficient: 0,
-        loss: 0,
-        latency: 50,
-    };
-    Trial {
-        site,
-        fault,
-        seed: 3,
+fn ids(numbers: &[u32]) -> Vec<NodeId> {
+    numbers.iter().copied().map(NodeId).collect()
+}
+
+fn at(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+/// Lets these nodes report a view at a time; `ring` is the sequence number of a Totem ring.
+fn report(views: &mut Views, seconds: u64, nodes: &[u32], members: &[u32], ring: Option<u64>) {
+    for node in ids(nodes) {
+        let (members, ring) = (ids(members), ring.map(|seq| (NodeId(members[0]), seq)));
+        let (at, change) = (at(seconds), Change::View { members, ring });
+        views.record(Report { at, node, change });
     }
 }
 
-fn time(implementation: Implementation, fault: Fault) -> Duration {
-    let measured = trial(implementation, fault).run().expect("a valid file");
-    measured.time.expect("a ring in time")
+/// Returns five healthy nodes that have agreed since time zero.
+fn five(ring: Option<u64>) -> Views {
+    let all = [1, 2, 3, 4, 5];
+    let mut views = Views::new(&ids(&all));
+    views.set_role(&ids(&all), Role::Healthy, at(0));
+    report(&mut views, 0, &all, &all, ring);
+    views.begin_period(at(0));
+    views
 }
 
 #[test]
-fn corosync_detects_a_silent_member_after_token_and_consensus() {
-    for fault in [Fault::Kill, Fault::Cut, Fault::Halves] {
-        let time = time(Implementation::Corosync3_1_7, fault);
-        // 1 s and 1.2 s; the token was last seen at most one hold time, 180 ms, before the fault.
-        let (least, most) = (Duration::from_secs(2), Duration::from_secs(3));
-        assert!((least..most).contains(&time), "{fault}: {time:?}");
-    }
+fn views_agree_when_the_last_healthy_node_has_dropped_the_lost_one() {
+    let mut views = five(None);
+    views.set_role(&ids(&[5]), Role::Gone, at(1));
+    report(&mut views, 2, &[1, 2, 3], &[1, 2, 3, 4], None);
+    assert_eq!(views.agreed_since(), None);
+    report(&mut views, 7, &[4], &[1, 2, 3, 4], None);
+    assert_eq!(views.agreed_since(), Some(at(7)));
+    let period = views.period(at(9), 0);
+    assert_eq!(
+        (period.views, period.exclusions, period.outage),
+        (1, 0, None)
+    );
 }
 
 #[test]
-fn a_graceful_leave_needs_no_timeout() {
-    for implementation in [Implementation::Corosync3_1_7, Implementation::Ringwright] {
-        let time = time(implementation, Fault::Leave);
-        assert!(
-            time < Duration::from_millis(20),
-            "{implementation}: {time:?}"
+fn equal_views_that_lack_a_healthy_node_are_no_agreement() {
+    let mut views = five(None);
+    report(&mut views, 1, &[1, 2, 3, 4, 5], &[1, 2, 3, 4], None);
+    assert_eq!(views.agreed_since(), None);
+}
+
+#[test]
+fn rings_with_the_same_members_but_different_ids_are_no_agreement() {
+    let mut views = five(Some(1));
+    report(&mut views, 1, &[1], &[1, 2, 3, 4, 5], Some(2));
+    assert_eq!(views.agreed_since(), None);
+}
+
+#[test]
+fn an_exclusion_counts_once_whether_one_node_or_all_take_part() {
+    let (mut gossip, mut ring, all) = (five(None), five(Some(1)), [1, 2, 3, 4, 5]);
+    for round in 1..=2 {
+        report(&mut gossip, 10 * round, &[1], &[1, 2, 3, 4], None);
+        report(&mut gossip, 10 * round + 3, &[1], &all, None);
+        report(
+            &mut ring,
+            10 * round,
+            &[1, 2, 3, 4],
+            &[1, 2, 3, 4],
+            Some(2 * round),
         );
+        // The excluded node drops all others, which doesn't exclude them.
+        report(&mut ring, 10 * round + 1, &[5], &[5], Some(2 * round));
+        report(&mut ring, 10 * round + 3, &all, &all, Some(2 * round + 1));
     }
-}
-
-/// Some of the sixteen nodes are still discovering others while a commit token is already passed around.
-#[test]
-fn a_boot_waits_for_no_timeout() {
-    for seed in 0..8 {
-        let mut trial = trial(Implementation::Ringwright, Fault::Boot);
-        (trial.site.nodes, trial.seed) = (16, seed);
-        let measured = trial.run().expect("a valid file");
-        let time = measured.time.expect("a ring in time");
-        // The starts themselves take 100 ms, the token timeout is 1 s.
-        assert!(time < Duration::from_millis(300), "{seed}: {time:?}");
+    for views in [gossip, ring] {
+        assert_eq!(views.period(at(30), 0).exclusions, 2);
+        assert_eq!(views.time_without_agreement(at(0), at(30)), at(6));
     }
 }
 
 #[test]
-fn every_fault_converges_reproducibly() {
-    for fault in Fault::ALL {
-        let trial = trial(Implementation::Ringwright, fault);
-        let measured = trial.run().expect("a valid file");
-        assert!(measured.time.is_some(), "{fault}");
-        assert!(measured.rings >= 1, "{fault}");
-        assert!(measured.traffic.all().datagrams > 0, "{fault}");
-        assert_eq!(trial.run(), Ok(measured), "{fault}");
+fn a_stalled_member_stops_a_ring_but_not_gossip() {
+    let lost = [None, Some(1)].map(|ring| {
+        let mut views = five(ring);
+        views.set_stalled(NodeId(2), true, at(1));
+        views.set_stalled(NodeId(2), false, at(4));
+        views.time_without_agreement(at(0), at(9))
+    });
+    assert_eq!(lost, [at(0), at(3)]);
+}
+
+#[test]
+fn a_ring_is_down_from_its_last_token_and_not_from_its_timeout() {
+    let mut views = five(Some(1));
+    for node in ids(&[1, 2, 3, 4, 5]) {
+        let (at, change) = (at(5), Change::RingLost { since: at(2) });
+        views.record(Report { at, node, change });
+    }
+    report(&mut views, 6, &[1, 2, 3, 4, 5], &[1, 2, 3, 4, 5], Some(2));
+    let outage = views.period(at(9), 0).outage.expect("a ring");
+    assert_eq!(Duration::from_secs_f64(outage.without_ring), at(4));
+}
+
+fn measure(
+    conf: &str,
+    implementation: Implementation,
+    scenario: Scenario,
+    profile: Profile,
+    idle_seconds: u32,
+) -> Measurement {
+    let trial = Trial {
+        scenario,
+        profile,
+        idle_seconds,
+        seed: 3,
+    };
+    Totem::new(conf, implementation)
+        .expect("a valid file")
+        .measure(&trial)
+}
+
+fn on_lan(conf: &str, implementation: Implementation, scenario: Scenario) -> Measurement {
+    measure(conf, implementation, scenario, Profile::LAN, 0)
+}
+
+fn conf(nodes: u32) -> String {
+    default_conf(nodes, Ipv4Addr::new(198, 18, 0, 1))
+}
+
+#[test]
+fn corosync_and_a_patient_ring_wait_for_token_and_consensus() {
+    let conf = Totem::with_key(&conf(3), "failure_detection", "patient");
+    for implementation in [Implementation::Corosync3_1_7, Implementation::Ringwright] {
+        for scenario in [Scenario::Kill, Scenario::Cut] {
+            let measured = on_lan(&conf, implementation, scenario);
+            let (seconds, outage) = (measured.seconds.unwrap(), measured.fault.outage.unwrap());
+            // The timeouts are 3.65 s and 4.38 s, and the token had rested for at most 0.7 s.
+            assert!(
+                (7.3..8.2).contains(&seconds),
+                "{implementation}: {measured:?}"
+            );
+            assert!((outage.without_ring - seconds).abs() < 0.01, "{measured:?}");
+            assert!(outage.without_quorum <= 0.0, "{measured:?}");
+        }
+    }
+}
+
+/// The benchmark once charged only corosync for starting, and so showed a join as a hundred times faster. Source: real daemons.
+#[test]
+fn both_daemons_take_time_to_start() {
+    let conf = Totem::with_key(&conf(3), "transport", "udpu");
+    let [corosync, ours] = [Implementation::Corosync3_1_7, Implementation::Ringwright]
+        .map(|it| on_lan(&conf, it, Scenario::Join).seconds.unwrap());
+    assert!(
+        (1.0..10.0).contains(&(corosync / ours)),
+        "{corosync} s against {ours} s"
+    );
+}
+
+#[test]
+fn losing_the_majority_costs_quorum_for_good() {
+    let lasts = |nodes| {
+        let measured = on_lan(&conf(nodes), Implementation::Ringwright, Scenario::Crashes);
+        measured.fault.outage.unwrap().ends_without_quorum
+    };
+    assert_eq!([3, 5].map(lasts), [true, false]);
+}
+
+#[test]
+fn stalls_exclude_healthy_nodes_only_from_a_fast_ring() {
+    let profile = Profile {
+        stall_interval_s: 30,
+        stall_max_ms: 2000,
+        ..Profile::VM
+    };
+    let [fast, patient] = ["fast", "patient"].map(|mode| {
+        let conf = Totem::with_key(&conf(3), "failure_detection", mode);
+        measure(
+            &conf,
+            Implementation::Ringwright,
+            Scenario::Leave,
+            profile,
+            120,
+        )
+        .idle
+    });
+    assert!(
+        fast.exclusions > 0 && patient.exclusions == 0,
+        "{fast:?} {patient:?}"
+    );
+}
+
+/// The simulator skips idle time in long steps, which would make an idle ring look free.
+#[test]
+fn an_idle_ring_sends_all_the_time() {
+    let conf = Totem::with_key(&conf(3), "transport", "udpu");
+    let bytes = |seconds| {
+        measure(
+            &conf,
+            Implementation::Ringwright,
+            Scenario::Leave,
+            Profile::LAN,
+            seconds,
+        )
+        .idle
+        .bytes
+    };
+    assert!((9..=10).contains(&(bytes(100) / bytes(10))));
+}
+
+#[test]
+fn every_scenario_converges_reproducibly() {
+    for scenario in Scenario::ALL {
+        let measured = on_lan(&conf(4), Implementation::Ringwright, scenario);
+        assert!(
+            measured.seconds.is_some_and(|it| it < 60.0),
+            "{scenario}: {measured:?}"
+        );
+        assert!(measured.fault.bytes > 0, "{scenario}");
+        if !scenario.is_lasting() {
+            assert_eq!(
+                on_lan(&conf(4), Implementation::Ringwright, scenario),
+                measured
+            );
+        }
+    }
+}
+
+#[test]
+fn partial_partitions_split_a_ring_that_cannot_relay() {
+    let conf = Totem::with_key(&conf(4), "transport", "udpu");
+    for scenario in [Scenario::Star, Scenario::IsolatedAndStar, Scenario::Chained] {
+        let measured = on_lan(&conf, Implementation::Corosync3_1_7, scenario);
+        assert!(measured.seconds > Some(100.0), "{scenario}: {measured:?}");
     }
 }

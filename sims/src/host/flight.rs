@@ -45,7 +45,7 @@ pub enum FlightKind {
 
 /// All packets in flight. Those that arrive at the same time keep their order.
 #[derive(Debug, Default)]
-pub(crate) struct Flights {
+pub struct Flights {
     /// The arrival time, the serial number and the slot of each. Only these small keys are moved as the queue changes.
     queue: BinaryHeap<Reverse<(Instant, u64, usize)>>,
     slots: Vec<Option<Flight>>,
@@ -54,7 +54,8 @@ pub(crate) struct Flights {
 }
 
 impl Flights {
-    pub(crate) fn push(&mut self, at: Instant, flight: Flight) {
+    /// Adds a packet that arrives at this time.
+    pub fn push(&mut self, at: Instant, flight: Flight) {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.slots.push(None);
             self.slots.len() - 1
@@ -65,12 +66,12 @@ impl Flights {
     }
 
     /// Returns the time of the next arrival.
-    pub(crate) fn next(&self) -> Option<Instant> {
+    pub fn next(&self) -> Option<Instant> {
         self.queue.peek().map(|Reverse((at, ..))| *at)
     }
 
     /// Removes the next packet if it has arrived by `now`, and returns it with its time.
-    pub(crate) fn pop(&mut self, now: Instant) -> Option<(Instant, Flight)> {
+    pub fn pop(&mut self, now: Instant) -> Option<(Instant, Flight)> {
         self.next().filter(|at| *at <= now)?;
         let Reverse((at, _, slot)) = self.queue.pop()?;
         self.free.push(slot);

@@ -17,8 +17,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use clock::Clock;
-pub(crate) use flight::Flights;
-pub use flight::{Flight, FlightKind};
+pub use flight::{Flight, FlightKind, Flights};
 pub use interface::Interface;
 pub(crate) use kernel::{Held, Kernel};
 pub use losses::{Cause, Losses, SLOT};

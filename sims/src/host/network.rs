@@ -21,6 +21,9 @@ use crate::script::{Link, Verb};
 /// The number of packets that wait for a machine that stands still; more are dropped.
 const WAITING_MAX: usize = 1000;
 
+/// The bytes that Ethernet, IPv4 and UDP put before a datagram, as an interface counts them.
+const HEADERS_LEN: usize = 42;
+
 /// The result of an arrival.
 #[derive(Clone, Debug)]
 pub enum Arrival {
@@ -64,6 +67,8 @@ pub struct Network {
     paths: Paths,
     losses: Losses,
     traffic: Traffic,
+    /// The length of all packets so far, lost or not, with their headers. Unlike `traffic`, it includes pings and refusals.
+    bytes_sent: u64,
     rng: Rng,
 }
 
@@ -87,6 +92,7 @@ impl Network {
             paths: Paths::default(),
             losses: Losses::default(),
             traffic: Traffic::default(),
+            bytes_sent: 0,
             rng: Rng::new(seed),
         }
     }
@@ -223,12 +229,12 @@ impl Network {
     }
 
     /// Lets a machine stand still: whatever arrives for it waits.
-    pub(crate) fn stall(&mut self, node: NodeId) {
+    pub fn stall(&mut self, node: NodeId) {
         self.station(node).waiting.get_or_insert_default();
     }
 
     /// Ends a [stall](Self::stall), and returns the packets that have waited.
-    pub(crate) fn resume(&mut self, node: NodeId) -> Vec<Flight> {
+    pub fn resume(&mut self, node: NodeId) -> Vec<Flight> {
         self.station(node).waiting.take().unwrap_or_default()
     }
 
@@ -247,6 +253,13 @@ impl Network {
     #[must_use]
     pub fn traffic(&self) -> Traffic {
         self.traffic
+    }
+
+    /// Returns the bytes that all machines have sent so far, with the headers of Ethernet, IP and UDP. A multicast counts once for
+    /// each receiver.
+    #[must_use]
+    pub fn bytes_sent(&self) -> u64 {
+        self.bytes_sent
     }
 
     /// Sends a datagram from a machine's daemon. `fly` is called for each copy in flight with its arrival time.
@@ -377,6 +390,7 @@ impl Network {
     }
 
     fn fly(&mut self, now: Instant, flight: &Flight, fly: &mut impl FnMut(Instant, Flight)) {
+        self.bytes_sent += (flight.bytes.len() + HEADERS_LEN) as u64;
         match self.paths.carry(now, flight, &mut self.rng) {
             Ok(arrivals) => {
                 for at in arrivals.into_iter().flatten() {
@@ -496,7 +510,7 @@ impl Network {
     }
 
     /// Sends a datagram from the socket with the address `source`; without one, a ping.
-    pub(crate) fn send_from(
+    pub fn send_from(
         &mut self,
         now: Instant,
         (from, source): (NodeId, IpAddr),

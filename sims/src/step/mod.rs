@@ -260,6 +260,11 @@ impl Step {
         self.network.traffic()
     }
 
+    /// Returns the bytes that all machines have sent so far, with their headers.
+    pub(crate) fn bytes_sent(&self) -> u64 {
+        self.network.bytes_sent()
+    }
+
     fn host(&mut self, node: NodeId) -> &mut Host {
         if self.touched.last() != Some(&node) {
             self.touched.push(node);

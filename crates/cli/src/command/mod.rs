@@ -103,7 +103,7 @@ Examples:
   ringwright decode boot3.pcap
   ringwright replay node.journal
   ringwright sim run master1
-  ringwright bench convergence --nodes 3,8,16 --faults kill
+  ringwright bench convergence --conf corosync.conf
   ringwright explain n1.log n2.log corosync.conf
   ringwright place --node-down node1 cluster.xml"
 )]

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use ringwright_term::{Failure, Outcome};
 
 use super::UNUSABLE;
-use super::shard::Part as Shard;
 use super::tally::{OutputOptions, Part};
+use ringwright_trace::bench::shard::Part as Shard;
 
 /// Shows the results as if the sweep had run in one piece.
 pub(crate) fn merge(files: &[PathBuf], output: &OutputOptions) -> Outcome {

@@ -6,7 +6,6 @@ mod merge;
 mod name;
 mod roles;
 mod run;
-mod shard;
 mod subject;
 mod sweep;
 mod tally;
@@ -15,8 +14,8 @@ mod verbs;
 
 pub(crate) use list::{json as list_json, table as list};
 pub(crate) use merge::merge;
+pub(crate) use ringwright_trace::bench::shard::Shard;
 pub(crate) use run::{RunOutput, run};
-pub(crate) use shard::Shard;
 pub(crate) use subject::{Subject, SubjectArgs};
 pub(crate) use sweep::{Options, sweep};
 pub(crate) use tally::OutputOptions;

@@ -18,9 +18,9 @@ use ringwright_trace::{html, story};
 use tokio::sync::oneshot;
 
 use super::INTERRUPTED;
-use super::shard::Shard;
 use super::subject::Subject;
 use super::tally::{FORMAT, OutputOptions, Part};
+use ringwright_trace::bench::shard::Shard;
 
 /// Number of seeds that a thread takes at once.
 const CHUNK: u64 = 16;

@@ -13,9 +13,9 @@ use ringwright_trace::html::{self, Page, Share};
 use ringwright_trace::story;
 use serde::{Deserialize, Serialize};
 
-use super::shard::Part as Shard;
 use super::subject::Subject;
 use super::{UNEXPECTED, UNUSABLE};
+use ringwright_trace::bench::shard::Part as Shard;
 
 const BOLD: Style = Style::new().bold();
 const BAD: Style = AnsiColor::BrightRed.on_default().bold();

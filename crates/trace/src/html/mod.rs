@@ -73,6 +73,12 @@ impl Page {
         self
     }
 
+    /// Adds a chart of measurements, given as SVG.
+    pub fn chart(&mut self, svg: &str) -> &mut Self {
+        let _ = writeln!(self.body, "<div style=\"overflow-x:auto\">{svg}</div>");
+        self
+    }
+
     /// Adds a distribution as bars: `count` of `all`, each with a note.
     pub fn shares(&mut self, all: u64, shares: &[Share]) -> &mut Self {
         self.body

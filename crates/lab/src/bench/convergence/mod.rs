@@ -1,246 +1,168 @@
-//! `ringwright bench convergence`: measures ring formation in virtual time.
+//! `ringwright bench convergence`: measures one cluster in virtual time, with ringwright and with the model of corosync.
 
-mod formula;
-mod picture;
-mod table;
+mod file;
+mod show;
 
-use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
 use std::process::ExitCode;
 
-use ringwright_sims::Implementation;
-use ringwright_sims::convergence::{Fault, Measurement, Site, Trial};
+use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial};
 use ringwright_term::{Failure, Outcome};
+use ringwright_trace::bench::convergence::{Summary, trade_off_trials};
+use ringwright_trace::bench::{chart, parallel};
 use ringwright_trace::html;
 use serde::Serialize;
 
-use super::sample::{self, Sample};
-use super::{Sweep, parallel, processor};
-use crate::chart;
+use file::{ConfFile, Program, Variant};
 
-/// Settings for `ringwright bench convergence`; every combination is measured.
+/// The settings of a benchmark.
 #[derive(Debug)]
 pub(crate) struct Options {
-    pub(crate) sweep: Sweep,
-    pub(crate) faults: Vec<Fault>,
-    /// Milliseconds.
-    pub(crate) token: Vec<u32>,
-    /// Milliseconds.
-    pub(crate) token_coefficient: Vec<u32>,
-    /// Microseconds.
-    pub(crate) latency: Vec<u32>,
-}
-
-/// A run in the JSON output.
-#[derive(Debug, Serialize)]
-struct Run {
-    #[serde(flatten)]
-    site: Site,
-    fault: Fault,
-    seed: u64,
-    /// Seconds until the new ring formed; absent if it did not.
-    seconds: Option<f64>,
-    datagrams: u64,
-    bytes: u64,
-    /// Number of rings formed on the way.
-    rings: usize,
-    /// CPU time on this machine for all nodes and the network between them, in seconds.
-    processor: f64,
-}
-
-/// A table row: a fault and its conditions, without the implementation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Line {
-    fault: Fault,
-    nodes: u32,
-    parameters: Parameters,
-}
-
-/// The parameters that may vary besides the number of nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Parameters {
-    token: u32,
-    token_coefficient: u32,
-    is_patient: bool,
-    latency: u32,
-    loss: u32,
-}
-
-/// All runs for one row and implementation.
-#[derive(Debug)]
-struct Cell {
-    seconds: Option<Sample>,
-    datagrams: Option<Sample>,
-    bytes: Option<Sample>,
-    /// CPU time per node, in seconds.
-    processor: Option<Sample>,
-    /// Runs in which the ring did not form in time.
-    missed: usize,
-}
-
-type Cells = BTreeMap<(Line, Implementation), Cell>;
-
-/// Runs the benchmark and prints the results.
-pub(crate) fn run(options: &Options) -> Outcome {
-    html::try_open(options.sweep.json.iter().chain(&options.sweep.svg))?;
-    let mut trials = trials(options);
-    // Start with the longest, so that no core is left with one at the end.
-    trials.sort_by_key(|trial| std::cmp::Reverse((trial.site.nodes, trial.site.implementation)));
-    let measured = parallel::map(&trials, options.sweep.jobs, measure);
-    let mut runs = measured.into_iter().collect::<Result<Vec<_>, _>>()?;
-    runs.sort_by_key(|run| (run.fault, run.site, run.seed));
-    let cells = cells(&runs);
-    table::print(options, &cells)?;
-    if let Some(path) = &options.sweep.json {
-        let text = serde_json::to_string_pretty(&runs).map_err(Failure::new)?;
-        html::write(path, &text)?;
-    }
-    if let Some(path) = &options.sweep.svg {
-        html::write(path, &chart::svg(&picture::chart(options, &cells)))?;
-    }
-    Ok(ExitCode::SUCCESS)
-}
-
-fn trials(options: &Options) -> Vec<Trial> {
-    let mut trials = Vec::new();
-    for line in options.lines() {
-        for &implementation in &options.sweep.implementations {
-            let site = Site {
-                implementation,
-                nodes: line.nodes,
-                token: line.parameters.token,
-                token_coefficient: line.parameters.token_coefficient,
-                is_patient: line.parameters.is_patient,
-                is_knet: options.sweep.knet,
-                loss: line.parameters.loss,
-                latency: line.parameters.latency,
-            };
-            let fault = line.fault;
-            trials.extend((0..options.sweep.seeds).map(|seed| Trial { site, fault, seed }));
-        }
-    }
-    trials
-}
-
-fn measure(trial: &Trial) -> Result<Run, Failure> {
-    let prepared = trial.prepare().map_err(Failure::new)?;
-    let before = processor::used();
-    let measured: Measurement = prepared.run();
-    let processor = processor::used().saturating_sub(before);
-    let all = measured.traffic.all();
-    Ok(Run {
-        site: trial.site,
-        fault: trial.fault,
-        seed: trial.seed,
-        seconds: measured.time.map(|time| time.as_secs_f64()),
-        datagrams: all.datagrams,
-        bytes: all.bytes,
-        rings: measured.rings,
-        processor: processor.as_secs_f64(),
-    })
+    /// The cluster's corosync.conf; `None` for corosync's defaults.
+    pub(crate) conf: Option<PathBuf>,
+    /// The number of nodes if there is no file.
+    pub(crate) nodes: u32,
+    /// The network.
+    pub(crate) profile: Profile,
+    /// The faults.
+    pub(crate) scenarios: Vec<Scenario>,
+    /// The values of `token` for the trade-off, in ms.
+    pub(crate) tokens: Vec<u32>,
+    /// The runs of each fault; `None` chooses by the size of the cluster.
+    pub(crate) seeds: Option<u64>,
+    /// The simulated hours for each rate of exclusions; `None` chooses by the size of the cluster.
+    pub(crate) hours: Option<f64>,
+    /// The number of threads; `None` for one on each core.
+    pub(crate) jobs: Option<NonZeroUsize>,
+    /// Where the runs are written.
+    pub(crate) json: Option<PathBuf>,
+    /// Where the chart of the trade-off is written.
+    pub(crate) svg: Option<PathBuf>,
 }
 
 impl Options {
-    /// Returns the rows in display order.
-    fn lines(&self) -> Vec<Line> {
-        let parameter_sets = self.parameter_sets();
-        let of_fault = |&fault: &Fault| {
-            let of_parameters = |&parameters: &Parameters| {
-                let line = move |&nodes: &u32| Line {
-                    fault,
-                    nodes,
-                    parameters,
-                };
-                self.sweep.nodes.iter().map(line).collect::<Vec<_>>()
-            };
-            parameter_sets
-                .iter()
-                .flat_map(of_parameters)
-                .collect::<Vec<_>>()
-        };
-        self.faults.iter().flat_map(of_fault).collect()
-    }
-
-    fn parameter_sets(&self) -> Vec<Parameters> {
-        let mut parameter_sets = Vec::new();
-        for &token in &self.token {
-            for &token_coefficient in &self.token_coefficient {
-                for &latency in &self.latency {
-                    parameter_sets.extend(self.sweep.loss.iter().map(|&loss| Parameters {
-                        token,
-                        token_coefficient,
-                        is_patient: self.sweep.patient,
-                        latency,
-                        loss,
-                    }));
-                }
-            }
+    /// Returns the network of the trade-off. On a quiet network no timeout is ever too short, so its hosts get stalls there.
+    fn trade_off_profile(&self) -> Profile {
+        if self.profile.is_quiet() {
+            self.profile.with_stalls()
+        } else {
+            self.profile
         }
-        parameter_sets
-    }
-
-    /// Returns the name and value of each parameter that varies between rows.
-    fn varied(&self, parameters: Parameters) -> Vec<(&'static str, String)> {
-        let all = [
-            (
-                self.token.len(),
-                "token",
-                format!("{} ms", parameters.token),
-            ),
-            (
-                self.token_coefficient.len(),
-                "coefficient",
-                format!("{} ms", parameters.token_coefficient),
-            ),
-            (
-                self.latency.len(),
-                "latency",
-                format!("{} µs", parameters.latency),
-            ),
-            (
-                self.sweep.loss.len(),
-                "loss",
-                format!("{} %", f64::from(parameters.loss) / 10.0),
-            ),
-        ];
-        all.into_iter()
-            .filter(|(count, _, _)| *count > 1)
-            .map(|(_, name, value)| (name, value))
-            .collect()
     }
 }
 
-fn cells(runs: &[Run]) -> Cells {
-    let mut of_cells: BTreeMap<_, Vec<&Run>> = BTreeMap::new();
-    for run in runs {
-        let parameters = Parameters {
-            token: run.site.token,
-            token_coefficient: run.site.token_coefficient,
-            is_patient: run.site.is_patient,
-            latency: run.site.latency,
-            loss: run.site.loss,
+/// A run, as the JSON output has it.
+#[derive(Debug, Serialize)]
+struct Run {
+    /// The daemon and its mode.
+    program: Program,
+    /// The value that replaced the file's `token`, in ms.
+    token: Option<u32>,
+    /// The fault, the network and the seed.
+    trial: Trial,
+    /// The result.
+    measurement: Measurement,
+}
+
+/// A finished benchmark.
+struct Results<'a> {
+    /// What was asked for.
+    options: &'a Options,
+    /// The cluster.
+    file: &'a ConfFile,
+    /// All runs.
+    runs: Vec<Run>,
+}
+
+impl Results<'_> {
+    fn summary(&self, variant: &Variant, is_wanted: impl Fn(&Trial) -> bool) -> Option<Summary> {
+        let is_it = |run: &&Run| {
+            (run.program, run.token) == (variant.program, variant.token) && is_wanted(&run.trial)
         };
-        let line = Line {
-            fault: run.fault,
-            nodes: run.site.nodes,
-            parameters,
-        };
-        of_cells
-            .entry((line, run.site.implementation))
-            .or_default()
-            .push(run);
+        Summary::new(self.runs.iter().filter(is_it).map(|run| run.measurement))
     }
-    let cell = |runs: Vec<&Run>| {
-        let there = || runs.iter().filter(|run| run.seconds.is_some());
-        Cell {
-            seconds: Sample::new(there().filter_map(|run| run.seconds)),
-            datagrams: Sample::new(there().map(|run| sample::float(run.datagrams))),
-            bytes: Sample::new(there().map(|run| sample::float(run.bytes))),
-            processor: Sample::new(there().map(|run| run.processor / f64::from(run.site.nodes))),
-            missed: runs.len() - there().count(),
-        }
+
+    /// Returns the runs of a fault.
+    fn fault(&self, variant: &Variant, scenario: Scenario) -> Option<Summary> {
+        self.summary(variant, |it| {
+            it.scenario == scenario && it.idle_seconds == 0
+        })
+    }
+
+    /// Returns the runs that observed an idle cluster on this network, and then cut off a node.
+    fn idle(&self, variant: &Variant, profile: Profile) -> Option<Summary> {
+        self.summary(variant, |it| it.profile == profile && it.idle_seconds > 0)
+    }
+}
+
+/// Runs the benchmark and prints the results.
+pub(crate) fn run(options: &Options) -> Outcome {
+    html::try_open(options.json.iter().chain(&options.svg))?;
+    if options.svg.is_some() && options.tokens.is_empty() {
+        return Err(Failure::new(
+            "--svg draws the comparison of tokens, which `--token none` skips",
+        ));
+    }
+    let file = ConfFile::read(options.conf.as_deref(), options.nodes, &options.tokens)?;
+    let runs = parallel::map(
+        &trials(options, &file),
+        options.jobs,
+        |&(variant, trial)| Run {
+            program: variant.program,
+            token: variant.token,
+            trial,
+            measurement: variant.totem.measure(&trial),
+        },
+    );
+    let results = Results {
+        options,
+        file: &file,
+        runs,
     };
-    of_cells
-        .into_iter()
-        .map(|(key, runs)| (key, cell(runs)))
-        .collect()
+    // The files come first, so that a closed pipe doesn't lose them.
+    if let Some(path) = &options.json {
+        html::write(path, &serde_json::to_string_pretty(&results.runs)?)?;
+    }
+    if let Some(path) = &options.svg {
+        html::write(path, &chart::svg(&show::chart(&results)))?;
+    }
+    show::print(&results)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Returns all trials, the long ones first, so that no core is left alone with one at the end.
+fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)> {
+    // The defaults keep a run under a minute or two: the work of a ring change grows at least with the square of the nodes.
+    let nodes = file.nodes();
+    let seeds = (100 * 8 * 8 * 8 / u64::from(nodes).pow(3)).clamp(3, 100);
+    let seeds = options.seeds.unwrap_or(seeds);
+    let hours = options.hours.unwrap_or((12.0 / f64::from(nodes)).min(4.0));
+    let (profile, disturbed) = (options.profile, options.trade_off_profile());
+    let mut trials = Vec::new();
+    for variant in &file.variants {
+        let is_as_written = variant.token.is_none();
+        // If both networks are the same, the file's own row of the trade-off also gives its rate of exclusions.
+        let networks = [
+            is_as_written.then_some(profile),
+            (!options.tokens.is_empty() && (!is_as_written || disturbed != profile))
+                .then_some(disturbed),
+        ];
+        for network in networks.into_iter().flatten() {
+            trials.extend(trade_off_trials(network, hours).map(|trial| (variant, trial)));
+        }
+    }
+    let possible = |scenario: &&Scenario| scenario.nodes_min() <= nodes as usize;
+    for &scenario in options.scenarios.iter().filter(possible).rev() {
+        for variant in file.as_written() {
+            let trial = |seed| Trial {
+                scenario,
+                profile,
+                idle_seconds: 0,
+                seed,
+            };
+            trials.extend((0..seeds).map(|seed| (variant, trial(seed))));
+        }
+    }
+    trials
 }

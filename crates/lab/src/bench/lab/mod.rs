@@ -8,27 +8,26 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use indicatif::{ProgressBar, ProgressStyle};
-use nix::unistd::geteuid;
 use ringwright_knet::Key;
 use ringwright_sims::Rng;
-use ringwright_sims::convergence::Fault;
+use ringwright_sims::convergence::Scenario;
 use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html;
 use serde::Serialize;
 
-use super::hosts::{self, Hosts, Program, Timers, Transport};
-use crate::chart;
+use super::daemons::{Daemons, KEY, Program, Timers, Transport};
+use ringwright_trace::bench::chart;
 use round::Round;
 use wire::Wire;
 
 /// The measured faults, in order.
-const FAULTS: [Fault; 6] = [
-    Fault::Boot,
-    Fault::Leave,
-    Fault::Join,
-    Fault::Kill,
-    Fault::Cut,
-    Fault::Heal,
+const FAULTS: [Scenario; 6] = [
+    Scenario::ColdStart,
+    Scenario::Leave,
+    Scenario::Join,
+    Scenario::Kill,
+    Scenario::Cut,
+    Scenario::Heal,
 ];
 
 /// Maximum number of nodes with knet.
@@ -57,7 +56,7 @@ pub(crate) struct Options {
 struct Run {
     program: Program,
     nodes: u32,
-    fault: Fault,
+    fault: Scenario,
     repeat: u32,
     /// Seconds until the new ring formed; absent if it did not.
     seconds: Option<f64>,
@@ -66,12 +65,9 @@ struct Run {
 /// Runs the benchmark and prints the results.
 pub(crate) fn run(options: &Options) -> Outcome {
     html::try_open(options.json.iter().chain(&options.svg))?;
-    if !geteuid().is_root() {
-        return Err(Failure::new("creating network namespaces requires root"));
-    }
     let key = match options.transport {
         Transport::Udpu => None,
-        Transport::Knet => Some(Key::new(&hosts::KEY).map_err(Failure::new)?),
+        Transport::Knet => Some(Key::new(&KEY).map_err(Failure::new)?),
     };
     if key.is_some() && options.nodes.iter().any(|nodes| *nodes > KNET_NODES_MAX) {
         return Err(Failure::new(format!(
@@ -81,7 +77,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
     let programs = programs();
     let mut runs = Vec::new();
     let bar = bar(options, programs.len());
-    let stop = hosts::stop_on_interrupt();
+    let stop = ringwright_testbed::stop_on_interrupt();
     let mut rng = Rng::new(options.seed);
     for &nodes in &options.nodes {
         let timers = Timers {
@@ -89,12 +85,15 @@ pub(crate) fn run(options: &Options) -> Outcome {
             token_coefficient: options.token_coefficient,
             is_patient: options.patient,
         };
-        let mut hosts = Hosts::new(nodes, timers, options.transport)?;
+        let mut hosts = Daemons::new(nodes, timers, options.transport)?;
         if key.is_some() {
             // Packets that the kernel merges can't be decrypted.
-            hosts.disable_offload()?;
+            hosts.disable_offload();
         }
-        let mut wire = Wire::listen(&hosts.hub(), key.as_ref())?;
+        let mut wire = Wire::listen(
+            &hosts.hosts.namespace(ringwright_testbed::HUB),
+            key.as_ref(),
+        )?;
         for repeat in 0..options.repeats {
             // Both programs get the same seed, and so the same nodes and delays.
             let seed = rng.bits();
@@ -130,7 +129,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
 /// Returns ringwright, and corosync if it is installed.
 fn programs() -> Vec<Program> {
     let mut programs = vec![Program::Ringwright];
-    if hosts::is_installed("corosync") {
+    if ringwright_testbed::is_installed("corosync") {
         programs.push(Program::Corosync);
     } else {
         anstream::eprintln!("ringwright: corosync is not installed: only ringwright is measured");

@@ -3,15 +3,14 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
-use nix::sys::signal::Signal;
 use ringwright_node::ring::timing::{Timing, TimingKeys};
 use ringwright_sims::Rng;
-use ringwright_sims::convergence::Fault;
+use ringwright_sims::convergence::Scenario;
 use ringwright_term::Failure;
 
 use super::Program;
 use super::wire::Wire;
-use crate::bench::hosts::{Hosts, Timers};
+use crate::bench::daemons::{Daemons, Timers};
 
 /// Minimum time without faults before the next one.
 const QUIET: Duration = Duration::from_secs(1);
@@ -20,7 +19,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(20);
 
 /// A cluster running one program, from its boot on.
 pub(super) struct Round<'a> {
-    hosts: &'a mut Hosts,
+    hosts: &'a mut Daemons,
     wire: &'a mut Wire,
     program: Program,
     timing: Timing,
@@ -31,7 +30,7 @@ pub(super) struct Round<'a> {
 
 impl<'a> Round<'a> {
     pub(super) fn new(
-        hosts: &'a mut Hosts,
+        hosts: &'a mut Daemons,
         wire: &'a mut Wire,
         program: Program,
         timers: Timers,
@@ -57,20 +56,20 @@ impl<'a> Round<'a> {
     /// Runs every fault once. `report` gets the time that each took, or `None` if the ring did not form, which ends the round.
     pub(super) fn run(
         mut self,
-        report: &mut dyn FnMut(Fault, Option<Duration>),
+        report: &mut dyn FnMut(Scenario, Option<Duration>),
     ) -> Result<(), Failure> {
-        self.hosts.clear()?;
+        self.hosts.clear();
         self.wire.forget();
         // Clean up even after an error, so that nothing disturbs the next round.
         let ended = self.faults(report);
-        self.hosts.clear()?;
+        self.hosts.clear();
         ended.map(|_| ())
     }
 
     /// Returns `None` if a ring did not form.
     fn faults(
         &mut self,
-        report: &mut dyn FnMut(Fault, Option<Duration>),
+        report: &mut dyn FnMut(Scenario, Option<Duration>),
     ) -> Result<Option<()>, Failure> {
         let (all, program) = (self.hosts.nodes(), self.program);
         let mut step = |round: &mut Self, fault, members: &[u32], action: Action| {
@@ -78,33 +77,33 @@ impl<'a> Round<'a> {
             report(fault, took);
             Ok::<_, Failure>(took.map(|_| ()))
         };
-        let boot = |hosts: &mut Hosts| all.iter().try_for_each(|&node| hosts.start(node, program));
-        if step(self, Fault::Boot, &all, &boot)?.is_none() {
+        let boot = |hosts: &mut Daemons| all.iter().for_each(|&node| hosts.start(node, program));
+        if step(self, Scenario::ColdStart, &all, &boot)?.is_none() {
             return Ok(None);
         }
         for (gone, back) in [
-            (Fault::Leave, Fault::Join),
-            (Fault::Kill, Fault::Join),
-            (Fault::Cut, Fault::Heal),
+            (Scenario::Leave, Scenario::Join),
+            (Scenario::Kill, Scenario::Join),
+            (Scenario::Cut, Scenario::Heal),
         ] {
             let one = *self.rng.pick(&all);
             let rest: Vec<u32> = all.iter().copied().filter(|&node| node != one).collect();
-            let go = |hosts: &mut Hosts| match gone {
-                Fault::Leave => hosts.signal(one, Signal::SIGTERM),
-                Fault::Kill => hosts.signal(one, Signal::SIGKILL),
+            let go = |hosts: &mut Daemons| match gone {
+                Scenario::Leave => hosts.signal(one, "TERM"),
+                Scenario::Kill => hosts.signal(one, "KILL"),
                 _ => hosts.set_port(one, false),
             };
             if step(self, gone, &rest, &go)?.is_none() {
                 return Ok(None);
             }
-            if gone == Fault::Cut {
+            if gone == Scenario::Cut {
                 // The isolated node needs time to form its own ring, too, which the bridge doesn't see.
                 self.wire.watch_for(self.timing.consensus() / 4);
             } else {
-                self.hosts.wait(one)?;
+                self.hosts.wait(one);
             }
-            let come = |hosts: &mut Hosts| match back {
-                Fault::Heal => hosts.set_port(one, true),
+            let come = |hosts: &mut Daemons| match back {
+                Scenario::Heal => hosts.set_port(one, true),
                 _ => hosts.start(one, program),
             };
             if step(self, back, &all, &come)?.is_none() {
@@ -118,15 +117,14 @@ impl<'a> Round<'a> {
     fn measure(&mut self, members: &[u32], action: Action) -> Result<Option<Duration>, Failure> {
         let quiet = QUIET + self.rng.duration(2 * self.timing.hold());
         self.wire.watch_for(quiet);
-        if let Some(node) = self.hosts.first_exited() {
-            let words = self.hosts.log_tail(node);
+        if let Some((node, words)) = self.hosts.first_exited() {
             let program = self.program;
             return Err(Failure::new(format!(
                 "{program} exited on node {node}:\n{words}"
             )));
         }
         let from = SystemTime::now();
-        action(self.hosts)?;
+        action(self.hosts);
         let time_limit = 3 * (self.timing.token() + self.timing.consensus()) + TIME_LIMIT;
         let at = self
             .wire
@@ -143,4 +141,4 @@ impl<'a> Round<'a> {
 }
 
 /// An action on the hosts.
-type Action<'a> = &'a dyn Fn(&mut Hosts) -> Result<(), Failure>;
+type Action<'a> = &'a dyn Fn(&mut Daemons);

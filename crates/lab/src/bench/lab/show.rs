@@ -2,21 +2,21 @@
 
 use std::io::Write;
 
-use ringwright_sims::convergence::Fault;
+use ringwright_sims::convergence::Scenario;
 use ringwright_term::Failure;
 
 use super::{FAULTS, Options, Program, Run};
-use crate::bench::sample::Sample;
-use crate::bench::table::{self, Table};
-use crate::chart::{self, Chart, Measure, Panel, Spacing};
+use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Spacing};
+use ringwright_trace::bench::sample::Sample;
+use ringwright_trace::bench::table::{self, Table};
 
-fn sample(runs: &[Run], program: Program, nodes: u32, fault: Fault) -> Option<Sample> {
+fn sample(runs: &[Run], program: Program, nodes: u32, fault: Scenario) -> Option<Sample> {
     let is_it = |run: &&Run| (run.program, run.nodes, run.fault) == (program, nodes, fault);
     Sample::new(runs.iter().filter(is_it).filter_map(|run| run.seconds))
 }
 
 /// Returns corosync's time divided by ringwright's, for each repeat.
-fn ratios(runs: &[Run], nodes: u32, fault: Fault) -> Option<Sample> {
+fn ratios(runs: &[Run], nodes: u32, fault: Scenario) -> Option<Sample> {
     let of = |program: Program| {
         let is_it =
             move |run: &&Run| (run.program, run.nodes, run.fault) == (program, nodes, fault);
@@ -62,7 +62,7 @@ fn shown(sample: Option<Sample>, as_text: fn(f64) -> String) -> [String; 2] {
 }
 
 pub(super) fn picture(options: &Options, programs: &[Program], runs: &[Run]) -> Chart {
-    let panel = |fault: Fault| {
+    let panel = |fault: Scenario| {
         let points = |&program: &Program| {
             let point = |&nodes: &u32| {
                 let sample = sample(runs, program, nodes, fault)?;
@@ -79,7 +79,6 @@ pub(super) fn picture(options: &Options, programs: &[Program], runs: &[Run]) -> 
                 ticks: None,
             },
             points: programs.iter().map(points).collect(),
-            formula: Vec::new(),
         }
     };
     Chart {
@@ -92,7 +91,6 @@ pub(super) fn picture(options: &Options, programs: &[Program], runs: &[Run]) -> 
             crate::bench::detection(options.patient)
         ),
         lines: programs.iter().map(Program::to_string).collect(),
-        formula: None,
         rows: chart::rows(FAULTS.into_iter().map(panel), 3),
         x: Measure {
             name: "nodes".into(),

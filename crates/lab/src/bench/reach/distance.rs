@@ -8,8 +8,8 @@ use ringwright_term::{Failure, Outcome};
 use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
 use super::store::{Client, DIRECTORY, PORT};
-use crate::bench::hosts::{self, Program, address};
-use crate::bench::sample::Sample;
+use crate::bench::daemons::{Program, address};
+use ringwright_trace::bench::sample::Sample;
 
 /// Seconds for a cluster to form.
 const LIMIT: f64 = 60.0;
@@ -73,10 +73,10 @@ type Add<'a> = &'a mut dyn FnMut(&str, &str, Option<f64>);
 
 fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
     for program in [Program::Ringwright, Program::Corosync] {
-        if program == Program::Ringwright || hosts::is_installed("corosync") {
+        if program == Program::Ringwright || ringwright_testbed::is_installed("corosync") {
             let seconds = message(site, program)?;
             add("a message, back to back", &program.to_string(), seconds);
-            site.clear()?;
+            site.clear();
         }
     }
     let own = std::env::current_exe()?.display().to_string();
@@ -91,7 +91,7 @@ fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
         ]
     };
     writes(site, &replica, |_| Ok("ringwright"), add)?;
-    if hosts::is_installed("etcd") {
+    if ringwright_testbed::is_installed("etcd") {
         let name = |client: &mut Client| {
             let is_leader = client.is_leader()?;
             Ok(if is_leader {
@@ -140,8 +140,12 @@ fn writes(
 ) -> Result<(), Failure> {
     let all = site.hosts.nodes();
     let stores = all.iter().map(|&node| site.spawn(node, &words(node)));
-    let stores = stores.collect::<Result<Vec<_>, _>>()?;
-    let connect = |node| Client::connect(&site.hosts.host(node), address(node));
+    let stores = stores.collect::<Vec<_>>();
+    let connect = |node: u32| {
+        site.hosts
+            .hosts
+            .within(node as usize, || Client::connect(address(node)))
+    };
     let end = now() + LIMIT;
     while let Err(error) = all.iter().try_for_each(|&node| connect(node)?.write()) {
         if now() > end {
@@ -168,5 +172,6 @@ fn writes(
         add("a first write", name, Some(times[0]));
     }
     drop(stores);
-    site.clear()
+    site.clear();
+    Ok(())
 }

@@ -8,9 +8,9 @@ use ringwright_term::Failure;
 use ringwright_trace::html;
 use serde::Serialize;
 
-use crate::bench::sample::Sample;
-use crate::bench::table::{self, Table};
-use crate::chart::{self, Chart, Measure, Panel, Spacing};
+use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Spacing};
+use ringwright_trace::bench::sample::Sample;
+use ringwright_trace::bench::table::{self, Table};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -156,7 +156,6 @@ impl Figures {
             title: title.into(),
             subtitle,
             lines: self.programs(),
-            formula: None,
             rows: chart::rows(drawn.map(|(what, unit)| self.panel(what, unit)), 3),
             x: Measure {
                 name: self.variable.into(),
@@ -189,7 +188,6 @@ impl Figures {
                 ticks: None,
             },
             points: self.programs().iter().map(points).collect(),
-            formula: Vec::new(),
         }
     }
 }

@@ -3,12 +3,11 @@
 use std::process::ExitCode;
 
 use clap::Args;
-use nix::sys::signal::Signal;
 use ringwright_term::{Failure, Outcome};
 
 use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
-use crate::bench::hosts::{self, Program};
+use crate::bench::daemons::Program;
 
 /// Seconds for one change of the ring.
 const LIMIT: f64 = 120.0;
@@ -51,7 +50,7 @@ impl Scale {
     pub(crate) fn run(self) -> Outcome {
         self.files.try_open()?;
         let has_corosync =
-            |nodes: u32| nodes <= self.corosync_max && hosts::is_installed("corosync");
+            |nodes: u32| nodes <= self.corosync_max && ringwright_testbed::is_installed("corosync");
         let steps = self
             .nodes
             .iter()
@@ -69,7 +68,7 @@ impl Scale {
                     nodes,
                 };
                 trial.run(&self)?;
-                site.clear()?;
+                site.clear();
                 bench.bar.inc(1);
             }
         }
@@ -115,18 +114,21 @@ impl Trial<'_, '_> {
             self.restart_in_turn()?;
         }
         let kill = |site: &mut Site<'_>| {
-            site.hosts.signal(victim, Signal::SIGKILL)?;
-            site.hosts.wait(victim)
+            site.hosts.signal(victim, "KILL");
+            site.hosts.wait(victim);
+            Ok(())
         };
         if self.change("one killed", &others, kill)?
             && self.change("it returns", &all, |site| site.start(victim, program))?
         {
             self.settle()?;
             self.change("one cut off", &others, |site| {
-                site.hosts.set_port(victim, false)
+                site.hosts.set_port(victim, false);
+                Ok(())
             })?;
         }
-        self.site.hosts.set_port(victim, true)
+        self.site.hosts.set_port(victim, true);
+        Ok(())
     }
 
     /// Lets the last change pass. For a while it makes the nodes wait longer, as any slow rotation does.
@@ -142,11 +144,11 @@ impl Trial<'_, '_> {
         cause: impl FnOnce(&mut Site<'_>) -> Result<(), Failure>,
     ) -> Result<bool, Failure> {
         self.announce(name);
-        let (before, since) = (self.site.hosts.packets()?, now());
+        let (before, since) = (self.site.hosts.packets(), now());
         cause(self.site)?;
         let took = self.site.until_together("watch", members, since, LIMIT)?;
         self.site.bench.pass(1.0)?;
-        let packets = self.site.hosts.packets()? - before;
+        let packets = self.site.hosts.packets() - before;
         self.add(&format!("{name}: time"), Unit::Seconds, took);
         self.add(
             &format!("{name}: packets"),
@@ -163,9 +165,9 @@ impl Trial<'_, '_> {
     fn idle(&mut self) -> Result<(), Failure> {
         self.announce("idle");
         self.settle()?;
-        let (before, since) = (self.site.hosts.packets()?, now());
+        let (before, since) = (self.site.hosts.packets(), now());
         self.site.bench.pass(SECONDS.into())?;
-        let rate = (self.site.hosts.packets()? - before) / (now() - since) / f64::from(self.nodes);
+        let rate = (self.site.hosts.packets() - before) / (now() - since) / f64::from(self.nodes);
         self.add(
             "idle: packets a second of a node",
             Unit::Packets,
@@ -213,8 +215,8 @@ impl Trial<'_, '_> {
                 break;
             }
             let since = now();
-            self.site.hosts.signal(node, Signal::SIGTERM)?;
-            self.site.hosts.wait(node)?;
+            self.site.hosts.signal(node, "TERM");
+            self.site.hosts.wait(node);
             self.site.start(node, self.program)?;
             self.site.watch(node, "exchange")?;
             is_together = self

@@ -10,17 +10,14 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use nix::time::{ClockId, clock_gettime};
-use nix::unistd::geteuid;
 use ringwright_term::Failure;
+use ringwright_testbed::HUB;
 use tempfile::TempDir;
 
-use crate::bench::hosts::{self, Hosts, Program, Timers, Transport};
+use crate::bench::daemons::{Daemons, Program, Timers, Transport};
 
 /// Time between two looks at what the watchers have printed.
 const POLL: Duration = Duration::from_millis(100);
-
-/// The kernel's limit for the neighbours of all namespaces together.
-const NEIGHBOURS_MAX: &str = "/proc/sys/net/ipv4/neigh/default/gc_thresh3";
 
 /// Returns the seconds on the clock that the probes use.
 pub(super) fn now() -> f64 {
@@ -38,9 +35,6 @@ pub(super) struct Bench {
 impl Bench {
     /// Compiles the probe for a run of this many `steps`.
     pub(super) fn new(steps: usize) -> Result<Self, Failure> {
-        if !geteuid().is_root() {
-            return Err(Failure::new("creating network namespaces requires root"));
-        }
         let dir = tempfile::tempdir()?;
         fs::write(dir.path().join("probe.c"), include_str!("probe.c"))?;
         let mut cc = Command::new("cc");
@@ -62,7 +56,7 @@ impl Bench {
         let style = style.unwrap_or_else(|_| ProgressStyle::default_bar());
         Ok(Self {
             dir,
-            stop: hosts::stop_on_interrupt(),
+            stop: ringwright_testbed::stop_on_interrupt(),
             bar: ProgressBar::new(steps as u64).with_style(style),
         })
     }
@@ -126,30 +120,20 @@ pub(super) struct Site<'a> {
     /// The probes on each host, by their first word. They end before the hosts do.
     probes: BTreeMap<(u32, &'static str), Process>,
     switch: Option<Process>,
-    pub(super) hosts: Hosts,
+    pub(super) hosts: Daemons,
 }
 
 impl<'a> Site<'a> {
     /// Creates hosts that are `round_trip` ms apart.
     pub(super) fn new(bench: &'a Bench, nodes: u32, round_trip: u32) -> Result<Self, Failure> {
-        let limit = fs::read_to_string(NEIGHBOURS_MAX).ok();
-        if limit
-            .and_then(|it| it.trim().parse().ok())
-            .is_some_and(|it: u32| it < nodes * nodes)
-        {
-            return Err(Failure::new(format!(
-                "{nodes} hosts need more neighbours than the kernel keeps: write {} to {NEIGHBOURS_MAX}",
-                2 * nodes * nodes
-            )));
-        }
         let timers = Timers {
             token: 3000,
             token_coefficient: 650,
             is_patient: false,
         };
-        let hosts = Hosts::new(nodes, timers, Transport::Knet)?;
+        let mut hosts = Daemons::new(nodes, timers, Transport::Knet)?;
         // Many daemons with real-time priority would starve the machine.
-        hosts.extend_conf("system {\n sched_rr: no\n}\n")?;
+        hosts.extend_conf("system {\n sched_rr: no\n}\n");
         let mut site = Self {
             bench,
             probes: BTreeMap::new(),
@@ -163,41 +147,40 @@ impl<'a> Site<'a> {
     }
 
     fn add_delay(&mut self, round_trip: u32) -> Result<(), Failure> {
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.hosts.hub(), "chrt", "--rr", "1"]);
+        let mut command = Command::new("chrt");
+        command.args(["--rr", "1"]);
         command.arg(self.bench.path("probe")).arg("delay");
         command
             .args([round_trip as usize * 500, self.hosts.nodes().len()].map(|it| it.to_string()));
-        let switch = self
-            .switch
-            .insert(Process(command.stdout(Stdio::piped()).spawn()?));
+        let child = self.hosts.hosts.spawn(HUB, command.stdout(Stdio::piped()));
+        let switch = self.switch.insert(Process(child));
         let ready = switch
             .0
             .stdout
             .take()
             .and_then(|out| BufReader::new(out).lines().next());
         ready.ok_or_else(|| Failure::new("a delay needs /dev/net/tun"))??;
-        self.hosts.connect_to_taps()
+        self.hosts.connect_to_taps();
+        Ok(())
     }
 
     /// Starts a program on a host; its output is discarded.
-    pub(super) fn spawn(&self, node: u32, words: &[String]) -> Result<Process, Failure> {
-        let mut command = self.hosts.command(node, words);
-        let quiet = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        Ok(Process(quiet.spawn()?))
+    pub(super) fn spawn(&self, node: u32, words: &[String]) -> Process {
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]).stdin(Stdio::null());
+        Process(
+            self.hosts
+                .spawn(node, command.stdout(Stdio::null()).stderr(Stdio::null())),
+        )
     }
 
-    fn probe(&self, node: u32, words: &[&str]) -> Command {
-        let probe = self.bench.path("probe").display().to_string();
-        let words = words.iter().map(|&word| word.to_owned());
-        let mut command = self
-            .hosts
-            .command(node, &[vec![probe], words.collect()].concat());
-        command.stdin(Stdio::null());
-        command
+    /// Starts the probe on a host, with its output going to `output`.
+    fn probe(&self, node: u32, words: &[&str], output: Stdio) -> Child {
+        let mut command = Command::new(self.bench.path("probe"));
+        self.hosts.spawn(
+            node,
+            command.args(words).stdin(Stdio::null()).stdout(output),
+        )
     }
 
     /// Starts the probe `watch` or `exchange` on a host, in place of an earlier one.
@@ -206,24 +189,21 @@ impl<'a> Site<'a> {
             .create(true)
             .append(true)
             .open(self.bench.path(kind))?;
-        let child = self
-            .probe(node, &[kind, &node.to_string()])
-            .stdout(lines)
-            .spawn()?;
+        let child = self.probe(node, &[kind, &node.to_string()], lines.into());
         self.probes.insert((node, kind), Process(child));
         Ok(())
     }
 
     /// Starts a daemon and its watcher.
     pub(super) fn start(&mut self, node: u32, program: Program) -> Result<(), Failure> {
-        self.hosts.start(node, program)?;
+        self.hosts.start(node, program);
         self.watch(node, "watch")
     }
 
     /// Ends all programs, and removes their state.
-    pub(super) fn clear(&mut self) -> Result<(), Failure> {
+    pub(super) fn clear(&mut self) {
         self.probes.clear();
-        self.hosts.clear()
+        self.hosts.clear();
     }
 
     fn seen_since(&self, kind: &str, since: f64) -> Vec<Seen> {
@@ -251,7 +231,7 @@ impl<'a> Site<'a> {
             .filter(|it| nodes.contains(&it.node))
             .map(|it| it.ring)
             .collect();
-        crate::bench::sample::float(rings.len() as u64)
+        ringwright_trace::bench::sample::float(rings.len() as u64)
     }
 
     /// Waits until the probes of a `kind` on these nodes agree that they, and no others, are together. Returns the seconds from
@@ -289,16 +269,18 @@ impl<'a> Site<'a> {
     ) -> Result<Option<Talk>, Failure> {
         let file = self.bench.path("arrivals").display().to_string();
         for &node in listeners {
-            let child = self.probe(node, &["listen", &file]).spawn()?;
+            let child = self.probe(node, &["listen", &file], Stdio::inherit());
             self.probes.insert((node, "listen"), Process(child));
         }
         self.bench.pass(1.0)?;
         let numbers =
             [listeners.len(), seconds as usize, pause_ms as usize].map(|it| it.to_string());
         let words = ["talk", &file, &numbers[0], &numbers[1], &numbers[2]];
-        let before = self.hosts.packets()?;
-        let output = self.probe(self.middle(), &words).output()?;
-        let packets = self.hosts.packets()? - before;
+        let before = self.hosts.packets();
+        let output = self
+            .probe(self.middle(), &words, Stdio::piped())
+            .wait_with_output()?;
+        let packets = self.hosts.packets() - before;
         self.probes.retain(|(_, kind), _| *kind != "listen");
         let text = String::from_utf8_lossy(&output.stdout);
         let mut numbers = text

@@ -1,19 +1,17 @@
 //! A replicated map that is served over TCP, and a client that writes to it or to etcd.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, TcpListener, TcpStream};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use nix::sched::{CloneFlags, setns};
 use ringwright::{Node, State};
 use ringwright_term::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 
-use crate::bench::hosts::{KEY, address};
+use crate::bench::daemons::{KEY, address};
 
 /// The port for clients, the same as etcd's.
 pub(super) const PORT: u16 = 2379;
@@ -81,15 +79,9 @@ impl Store {
 pub(super) struct Client(BufReader<TcpStream>);
 
 impl Client {
-    /// Connects to the store on a host, from that host.
-    pub(super) fn connect(namespace: &str, address: Ipv4Addr) -> io::Result<Self> {
-        let namespace = File::open(format!("/run/netns/{namespace}"))?;
-        let connect = move || {
-            setns(&namespace, CloneFlags::CLONE_NEWNET)?;
-            TcpStream::connect((address, PORT))
-        };
-        let stream = std::thread::spawn(connect).join();
-        Self::over(stream.map_err(|_| io::Error::other("a thread has panicked"))??)
+    /// Connects to the store at this address.
+    pub(super) fn connect(address: Ipv4Addr) -> io::Result<Self> {
+        Self::over(TcpStream::connect((address, PORT))?)
     }
 
     fn over(stream: TcpStream) -> io::Result<Self> {

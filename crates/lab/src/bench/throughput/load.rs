@@ -15,7 +15,7 @@ use ringwright_term::{Failure, Outcome};
 use tokio::sync::watch;
 use tokio::time;
 
-use crate::bench::sample::float;
+use ringwright_trace::bench::sample::float;
 
 const GROUP: &str = "bench";
 

@@ -11,14 +11,13 @@ use std::sync::atomic::Ordering;
 
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
-use nix::unistd::geteuid;
 use ringwright_term::{Failure, Outcome};
 use ringwright_trace::html;
 use serde::Serialize;
 use tempfile::TempDir;
 
-use super::hosts::{self, Hosts, Program, Timers, Transport};
-use crate::chart;
+use super::daemons::{Daemons, Program, Timers, Transport};
+use ringwright_trace::bench::chart;
 
 /// The programs in a ring, and the process that loads its first node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
@@ -77,7 +76,7 @@ type Limits = Vec<f64>;
 impl Run {
     /// Returns the messages per second.
     fn rate(&self) -> f64 {
-        super::sample::float(self.messages) / self.seconds
+        ringwright_trace::bench::sample::float(self.messages) / self.seconds
     }
 }
 
@@ -95,9 +94,6 @@ impl fmt::Display for Ring {
 /// Runs the benchmark and prints the results.
 pub(crate) fn run(options: &Options) -> Outcome {
     html::try_open(options.json.iter().chain(&options.svg))?;
-    if !geteuid().is_root() {
-        return Err(Failure::new("creating network namespaces requires root"));
-    }
     let dir = tempfile::tempdir()?;
     let libcpg = libcpg_client(&dir);
     let mut rings = match libcpg {
@@ -107,15 +103,15 @@ pub(crate) fn run(options: &Options) -> Outcome {
     rings.retain(|ring| options.rings.is_empty() || options.rings.contains(ring));
     let rings = &rings[..];
     let bar = bar(options, rings);
-    let stop = hosts::stop_on_interrupt();
+    let stop = ringwright_testbed::stop_on_interrupt();
     let timers = Timers {
         token: 1000,
         token_coefficient: 650,
         is_patient: true,
     };
-    let mut hosts = Hosts::new(options.nodes, timers, options.transport)?;
+    let mut hosts = Daemons::new(options.nodes, timers, options.transport)?;
     if options.no_offload {
-        hosts.disable_offload()?;
+        hosts.disable_offload();
     }
     let (mut runs, mut limits) = (Vec::new(), Limits::new());
     for repeat in 0..options.repeats {
@@ -125,7 +121,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
             bar.set_message(ring.to_string());
             let outputs = measure(options, &mut hosts, ring, libcpg.as_deref())?;
             runs.extend(sum_senders(&outputs, ring, repeat)?);
-            hosts.clear()?;
+            hosts.clear();
             bar.inc(1);
             if stop.load(Ordering::Relaxed) {
                 return Err(Failure::new("interrupted"));
@@ -147,7 +143,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
 /// Starts a ring, loads its first nodes, and returns the outputs of the loading processes.
 fn measure(
     options: &Options,
-    hosts: &mut Hosts,
+    hosts: &mut Daemons,
     ring: Ring,
     libcpg: Option<&Path>,
 ) -> Result<Vec<String>, Failure> {
@@ -160,7 +156,7 @@ fn measure(
     for node in 1..=options.nodes {
         let is_loaded = node <= options.senders;
         if let Some(program) = if is_loaded { loaded } else { Some(others) } {
-            hosts.start(node, program)?;
+            hosts.start(node, program);
         }
     }
     let (nodes, seconds) = (options.nodes.to_string(), options.seconds.to_string());
@@ -179,9 +175,9 @@ fn measure(
         words
     };
     let started: Vec<_> = (1..=options.senders)
-        .map(|node| piped(hosts.command(node, &words(node))).spawn())
+        .map(|node| hosts.spawn(node, &mut piped(&words(node))))
         .collect();
-    let ended = started.into_iter().map(|child| output(child?, &ring));
+    let ended = started.into_iter().map(|child| output(child, &ring));
     ended.collect()
 }
 
@@ -189,21 +185,18 @@ fn measure(
 const LIMIT_SECONDS_MAX: u32 = 10;
 
 /// Measures plain UDP from the first host to all others.
-fn limit(options: &Options, hosts: &Hosts) -> Result<f64, Failure> {
+fn limit(options: &Options, hosts: &Daemons) -> Result<f64, Failure> {
     let own = own_path()?;
     let counting = |node| {
         let words = strings(&[&own, "bench", "load", "--count", "1", "1"]);
-        piped(hosts.command(node, &words)).spawn()
+        hosts.spawn(node, &mut piped(&words))
     };
     let receivers: Vec<_> = (2..=options.nodes).map(counting).collect();
     let seconds = options.seconds.min(LIMIT_SECONDS_MAX).to_string();
     let nodes = options.nodes.to_string();
     let words = strings(&[&own, "bench", "load", "--plain", &nodes, &seconds]);
-    let sent = piped(hosts.command(1, &words)).spawn();
-    let sent = sent.map_err(Failure::from);
-    let sent = sent.and_then(|child| output(child, &"plain UDP"));
-    for receiver in receivers {
-        let mut receiver = receiver?;
+    let sent = output(hosts.spawn(1, &mut piped(&words)), &"plain UDP");
+    for mut receiver in receivers {
         receiver.kill()?;
         receiver.wait()?;
     }
@@ -214,8 +207,10 @@ fn own_path() -> Result<String, Failure> {
     Ok(std::env::current_exe()?.display().to_string())
 }
 
-fn piped(mut command: Command) -> Command {
+fn piped(words: &[String]) -> Command {
+    let mut command = Command::new(&words[0]);
     command
+        .args(&words[1..])
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
@@ -281,7 +276,7 @@ fn libcpg_client(dir: &TempDir) -> Option<PathBuf> {
             .stderr(Stdio::null())
             .status()
             .is_ok_and(|status| status.success());
-    if compiled && hosts::is_installed("corosync") {
+    if compiled && ringwright_testbed::is_installed("corosync") {
         return Some(program);
     }
     anstream::eprintln!(

@@ -12,8 +12,8 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use quinn_udp::{BATCH_SIZE, RecvMeta, Transmit, UdpSocketState};
 use tokio::time::Instant;
 
-use crate::bench::hosts::address;
-use crate::bench::sample::float;
+use crate::bench::daemons::address;
+use ringwright_trace::bench::sample::float;
 
 /// Fills a packet of 1,500 bytes.
 const PAYLOAD: usize = 1472;

@@ -5,9 +5,9 @@ use std::io::Write;
 use ringwright_term::Failure;
 
 use super::{Limits, Options, Ring, Run};
-use crate::bench::sample::{Sample, float};
-use crate::bench::table::{self, Table};
-use crate::chart::{Chart, Measure, Panel, Point, Spacing};
+use ringwright_trace::bench::chart::{Chart, Measure, Panel, Point, Spacing};
+use ringwright_trace::bench::sample::{Sample, float};
+use ringwright_trace::bench::table::{self, Table};
 
 /// Returns the messages per second.
 fn rates(runs: &[Run], ring: Ring, size: usize) -> Option<Sample> {
@@ -136,7 +136,6 @@ pub(super) fn picture(options: &Options, rings: &[Ring], runs: &[Run]) -> Chart 
                 ticks: None,
             },
             points: rings.iter().map(points).collect(),
-            formula: Vec::new(),
         }
     };
     Chart {
@@ -146,7 +145,6 @@ pub(super) fn picture(options: &Options, rings: &[Ring], runs: &[Run]) -> Chart 
             options.nodes, options.repeats, options.seconds
         ),
         lines: rings.iter().map(Ring::to_string).collect(),
-        formula: None,
         rows: vec![vec![
             panel("messages per second", 1.0, false),
             panel("MB per second", 1e6, true),

@@ -1,58 +1,114 @@
 //! `ringwright bench convergence`.
 
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
 use clap::Args;
-use ringwright_sims::convergence::Fault;
+use ringwright_sims::convergence::Scenario;
 use ringwright_term::Outcome;
+use ringwright_trace::bench::convergence::{NetworkOptions, hours};
 
-use crate::bench::{Sweep, convergence};
+use crate::bench::convergence::{self, Options};
 
-/// Measure in virtual time how long clusters take to form a new ring, and how much they send
+/// Simulate how long your cluster is without a ring and without quorum after each fault
 ///
-/// Each row is a fault at a number of nodes, on the same simulated network. It shows the median, minimum and maximum over all
-/// seeds of the time from the fault until the last remaining node has installed the new ring, and the medians of the datagrams
-/// and bytes sent by all daemons until then and of this machine's CPU time per node.
+/// Runs ringwright and a model of corosync 3.1.7 on a simulated network and clock, so it needs no root and no real hosts. It also
+/// counts how often a healthy node is excluded, and shows how other values of `token` trade that against the time to notice a lost
+/// node. The same options always give the same figures.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
-  ringwright bench convergence
-  ringwright bench convergence --nodes 3,8,16,32,64 --faults kill,cut --svg convergence.svg
-  ringwright bench convergence --nodes 5 --faults kill --loss 0,5,10,20 --seeds 50
-  ringwright bench convergence --nodes 16 --token 1000 --token-coefficient 0,650 --latency 50,5000")]
+  ringwright bench convergence --conf /etc/corosync/corosync.conf
+  ringwright bench convergence --conf corosync.conf --network vm --stall-max 20000 --hours 24
+  ringwright bench convergence --nodes 8 --network regions --faults kill,cut,pauses
+  ringwright bench convergence --loss 20 --token 1000,2000,5000 --svg token.svg")]
 pub(crate) struct Convergence {
+    /// The corosync.conf that gives the nodes, links, timers and quorum [default: corosync 3.1's defaults]
+    #[arg(long, value_name = "FILE")]
+    conf: Option<PathBuf>,
+    /// The number of nodes without --conf, 2 to 384
+    #[arg(long, value_name = "N", default_value = "3", conflicts_with = "conf", value_parser = clap::value_parser!(u32).range(2..=384))]
+    nodes: u32,
+    /// The faults, separated by commas, or `all` [default: the first seven]
+    #[arg(long, value_name = "FAULT", value_delimiter = ',', value_parser = faults, long_help = faults_help())]
+    faults: Vec<Faults>,
+    /// The values of `token` to compare, in ms; `none` skips the comparison
+    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "300,1000,3000,10000", value_parser = token)]
+    token: Vec<Token>,
+    /// Runs of each fault [default: 100, and fewer above 8 nodes]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: Option<u64>,
+    /// Simulated hours in which exclusions of healthy nodes are counted [default: 4, and fewer above 3 nodes]
+    #[arg(long, value_parser = hours)]
+    hours: Option<f64>,
+    /// The number of threads [default: the number of cores]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    /// Write the result of each run to a JSON file
+    #[arg(long, value_name = "FILE")]
+    json: Option<PathBuf>,
+    /// Write a chart of the trade-off to an SVG file
+    #[arg(long, value_name = "FILE")]
+    svg: Option<PathBuf>,
     #[command(flatten)]
-    sweep: Sweep,
-    /// Faults: boot (all nodes), join, leave, kill, cut (isolate one node), heal, halves [default: all]
-    #[arg(long, value_name = "FAULT", value_delimiter = ',')]
-    faults: Vec<Fault>,
-    /// `totem.token`, ms
-    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "1000")]
-    token: Vec<u32>,
-    /// `totem.token_coefficient`, ms for each node beyond two
-    #[arg(long, value_name = "MS", value_delimiter = ',', default_value = "650")]
-    token_coefficient: Vec<u32>,
-    /// Minimum latency of a datagram, µs; up to as much again is added at random
-    #[arg(
-        long,
-        value_name = "MICROS",
-        value_delimiter = ',',
-        default_value = "50"
-    )]
-    latency: Vec<u32>,
+    network: NetworkOptions,
+}
+
+/// One word of `--faults`.
+#[derive(Clone, Debug)]
+struct Faults(Vec<Scenario>);
+
+fn faults(text: &str) -> Result<Faults, String> {
+    match text {
+        "all" => Ok(Faults(Scenario::ALL.to_vec())),
+        _ => Ok(Faults(vec![text.parse()?])),
+    }
+}
+
+fn faults_help() -> String {
+    let lines = Scenario::ALL.map(|it| format!("  {it:<17}  {}", it.description()));
+    let lines = lines.join("\n");
+    format!("The faults, separated by commas, or `all` [default: the first seven]\n\n{lines}")
+}
+
+/// One word of `--token`.
+#[derive(Clone, Copy, Debug)]
+struct Token(Option<u32>);
+
+fn token(text: &str) -> Result<Token, String> {
+    match text.parse() {
+        Ok(ms @ 1..=600_000) => Ok(Token(Some(ms))),
+        _ if text == "none" => Ok(Token(None)),
+        _ => Err("must be `none`, or a number from 1 to 600000".into()),
+    }
 }
 
 impl Convergence {
     pub(crate) fn run(self) -> Outcome {
-        let faults = if self.faults.is_empty() {
-            Fault::ALL.to_vec()
-        } else {
-            self.faults
-        };
-        convergence::run(&convergence::Options {
-            sweep: self.sweep.or_loss(&[0]),
-            faults,
-            token: self.token,
-            token_coefficient: self.token_coefficient,
-            latency: self.latency,
+        let mut scenarios: Vec<_> = self.faults.into_iter().flat_map(|it| it.0).collect();
+        if scenarios.is_empty() {
+            scenarios.extend(
+                Scenario::ALL
+                    .iter()
+                    .filter(|it| **it <= Scenario::RollingRestart),
+            );
+        }
+        scenarios.sort_unstable();
+        scenarios.dedup();
+        let mut tokens: Vec<_> = self.token.into_iter().filter_map(|it| it.0).collect();
+        tokens.sort_unstable();
+        tokens.dedup();
+        convergence::run(&Options {
+            conf: self.conf,
+            nodes: self.nodes,
+            profile: self.network.profile(),
+            scenarios,
+            tokens,
+            seeds: self.seeds,
+            hours: self.hours,
+            jobs: self.jobs,
+            json: self.json,
+            svg: self.svg,
         })
     }
 }

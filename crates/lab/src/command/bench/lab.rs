@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use ringwright_term::Outcome;
 
-use crate::bench::hosts::Transport;
+use crate::bench::daemons::Transport;
 use crate::bench::lab;
 
 /// Measure how long rings of real daemons take to reform, with ringwright and, if installed, corosync in turn

@@ -1,6 +1,5 @@
 //! `ringwright bench`, one file per benchmark.
 
-mod changes;
 mod convergence;
 mod lab;
 mod throughput;
@@ -19,8 +18,7 @@ use crate::bench::reach::store::Store;
     after_help = "\
 Examples:
   ringwright bench convergence
-  ringwright bench convergence --nodes 3,8,16,32,64 --faults kill,cut --svg convergence.svg
-  ringwright bench changes --nodes 3 --loss 10 --seeds 100
+  ringwright bench convergence --conf /etc/corosync/corosync.conf --network vm
   ringwright bench lab --nodes 3,8
   ringwright bench throughput
   ringwright bench scale --nodes 8,16,32,48
@@ -34,7 +32,6 @@ pub(crate) struct Bench {
 #[derive(Debug, Subcommand)]
 enum Benchmark {
     Convergence(convergence::Convergence),
-    Changes(changes::Changes),
     Lab(lab::Lab),
     Throughput(throughput::Throughput),
     Scale(Scale),
@@ -47,7 +44,6 @@ impl Bench {
     pub(crate) fn run(self) -> Outcome {
         match self.benchmark {
             Benchmark::Convergence(command) => command.run(),
-            Benchmark::Changes(command) => command.run(),
             Benchmark::Lab(command) => command.run(),
             Benchmark::Throughput(command) => command.run(),
             Benchmark::Scale(command) => command.run(),

@@ -7,7 +7,7 @@ use clap::Args;
 use ringwright_node::{NodeId, PAYLOAD_MAX};
 use ringwright_term::Outcome;
 
-use crate::bench::hosts::Transport;
+use crate::bench::daemons::Transport;
 use crate::bench::throughput::{self, load, plain};
 
 /// Measure how much nodes of a ring can send, and how soon, with ringwright and, if installed, corosync in turn

@@ -1,0 +1,182 @@
+//! Compares membership protocols on the same simulated network and clock, under the same faults and seeds, and checks the simulation
+//! against real processes.
+//!
+//! To add a protocol, implement [`Member`] and pass a [`Protocol`] to [`main`]. `examples/heartbeats.rs` does that.
+
+mod agent;
+mod chitchat;
+mod foca;
+mod member;
+mod plan;
+mod protocol;
+mod real;
+mod report;
+mod simulated;
+
+use std::fs;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use clap::{Parser, Subcommand};
+use ringwright_term::{Failure, Outcome, unusable};
+use ringwright_trace::bench::parallel;
+use ringwright_trace::bench::shard::{Part, Shard};
+use ringwright_trace::html;
+
+pub use member::{Input, Member, Outbox, Start};
+pub use protocol::Protocol;
+pub use ringwright_node::NodeId;
+
+use plan::{Job, Plan, Results, Run, Study};
+
+/// The clusters of real processes that run at the same time by default. They are mostly idle.
+const REAL_JOBS: NonZeroUsize = NonZeroUsize::new(8).unwrap();
+
+/// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
+///
+/// All protocols run on the same simulated network and clock, under the same faults and seeds. The result is printed, and written as
+/// an HTML page with plots and as JSON.
+#[derive(Debug, Parser)]
+#[command(
+    name = "compare",
+    args_conflicts_with_subcommands = true,
+    disable_help_subcommand = true,
+    after_help = "\
+Examples, each after `cargo run --release -p ringwright-benches --`:
+  --nodes 16 --network lossy --studies scenarios --protocols fast,foca
+  --studies sizes --sizes 3,16,64,256 --protocols fast,foca,chitchat
+  --seeds 200 --hours 12 --shard 1/2 --out one      (and 2/2 on another machine)
+  merge one/results.json two/results.json
+  --studies real --sizes 3 --scenarios kill,cut     (as root)"
+)]
+struct CommandLine {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// The directory for index.html, results.json, results.txt and the plots
+    #[arg(
+        long,
+        value_name = "DIRECTORY",
+        default_value = "target/convergence",
+        global = true
+    )]
+    out: PathBuf,
+    /// Run only part I of N; `auto` asks the job array of Slurm or Kubernetes. `merge` joins the parts
+    #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
+    shard: Option<Shard>,
+    /// Runs at the same time [default: the number of cores; 8 for real processes]
+    #[arg(long, value_name = "N")]
+    jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    plan: Plan,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Join the results of shards or of several runs; of two equal runs, the later file's counts
+    Merge {
+        /// The results.json of each
+        #[arg(required = true, value_name = "FILE")]
+        files: Vec<PathBuf>,
+    },
+    /// Run one node of a library over real UDP
+    #[command(hide = true)]
+    Agent(agent::Agent),
+}
+
+/// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca and chitchat.
+#[must_use]
+pub fn protocols() -> Vec<Protocol> {
+    let mut all = Protocol::rings().to_vec();
+    all.extend([foca::protocol(), chitchat::protocol()]);
+    all
+}
+
+/// Runs the comparison as the command line says, with the built-in protocols and these `more`. `--help` lists the options.
+#[must_use]
+pub fn main(more: Vec<Protocol>) -> ExitCode {
+    let mut all = protocols();
+    all.extend(more);
+    ringwright_term::run(|line: CommandLine| match &line.command {
+        Some(Command::Agent(agent)) => agent.run(&all),
+        Some(Command::Merge { files }) => publish(&merge(files)?, &line.out),
+        None => publish(&measure(&line, &all)?, &line.out),
+    })
+}
+
+fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
+    let chosen = line.plan.choose(all)?;
+    let part = line.shard.map_or(Ok(Part::WHOLE), |it| {
+        it.resolve(|name| std::env::var(name).ok())
+    })?;
+    let mut jobs = line.plan.jobs(&chosen)?;
+    // Neighbouring jobs cost about the same, so dealing them out in turn balances the shards.
+    let mut turn = (1..=part.of).cycle();
+    jobs.retain(|_| turn.next() == Some(part.index));
+    let (real, simulated): (Vec<_>, Vec<_>) =
+        jobs.into_iter().partition(|job| job.study == Study::Real);
+    let protocol = |job: &Job| {
+        *chosen
+            .iter()
+            .find(|it| it.name() == job.protocol)
+            .expect("a chosen protocol")
+    };
+    let real_jobs = line.jobs.unwrap_or(REAL_JOBS);
+    real::check(
+        real.iter().map(|job| (protocol(job), job.nodes)),
+        real_jobs.get(),
+    )?;
+    // A directory that can't be written should fail before the work, not after it.
+    create(&line.out)?;
+    html::try_open([&line.out.join("results.json")])?;
+    let run = |job: &Job, measurement| Run {
+        job: job.clone(),
+        measurement,
+    };
+    let mut runs = parallel::map(&simulated, line.jobs, |job| {
+        run(job, job.simulate(protocol(job)))
+    });
+    if !real.is_empty() {
+        let stop = ringwright_testbed::stop_on_interrupt();
+        let measured = parallel::map(&real, Some(real_jobs), |job| {
+            Some(run(job, real::measure(job, protocol(job), stop)?))
+        });
+        let measured: Option<Vec<_>> = measured.into_iter().collect();
+        runs.extend(
+            measured
+                .ok_or_else(|| Failure::with_status(130, "interrupted; nothing was written"))?,
+        );
+    }
+    Ok(Results::new(&chosen, part, runs))
+}
+
+fn merge(files: &[PathBuf]) -> Result<Results, Failure> {
+    let mut merged = Results::default();
+    for file in files {
+        let name = file.display().to_string();
+        let text = fs::read_to_string(file).map_err(|error| unusable(&name, error))?;
+        let read = serde_json::from_str(&text);
+        merged.add(read.map_err(|error| {
+            unusable(
+                &name,
+                format!("not a results.json of this program: {error}"),
+            )
+        })?);
+    }
+    Ok(merged)
+}
+
+fn create(directory: &Path) -> Result<(), Failure> {
+    fs::create_dir_all(directory).map_err(|error| unusable(&directory.display().to_string(), error))
+}
+
+/// Writes all files, and prints the report.
+fn publish(results: &Results, directory: &Path) -> Outcome {
+    create(directory)?;
+    html::write(
+        &directory.join("results.json"),
+        &serde_json::to_string(results)?,
+    )?;
+    report::build(results).publish(directory)?;
+    Ok(ExitCode::SUCCESS)
+}

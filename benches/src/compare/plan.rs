@@ -1,0 +1,354 @@
+//! Turns the options into the list of runs, and holds their results.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial, Waits};
+use ringwright_term::Failure;
+use ringwright_trace::bench::convergence::{NetworkOptions, hours, trade_off_trials};
+use ringwright_trace::bench::shard::Part;
+use serde::{Deserialize, Serialize};
+
+use super::protocol::Protocol;
+
+/// The scenarios that are measured at every size by default.
+const AT_EVERY_SIZE: [Scenario; 3] = [Scenario::Join, Scenario::Kill, Scenario::Cut];
+/// Seconds for which an idle cluster's bytes are counted at every size.
+const IDLE_SECONDS: u32 = 20;
+/// The warm-up of real clusters and of their simulations, which keeps the real ones short.
+const REAL_WARM_UP: Duration = Duration::from_secs(10);
+/// The simulated runs for each figure of real processes.
+const CHECK_SEEDS: u64 = 20;
+
+/// A part of the comparison.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Study {
+    /// Every scenario with --nodes nodes, at the default timers
+    Scenarios,
+    /// A join, a kill and a cut at each of --sizes, and the bytes of an idle cluster
+    Sizes,
+    /// Detection time against false exclusions, over a sweep of each protocol's timers
+    TradeOff,
+    /// Real processes at each of --sizes, beside their simulation; needs root, an idle machine and over an hour
+    Real,
+    /// Only the simulated half of `real`, to merge with real results after the simulator has changed
+    RealSimulated,
+}
+
+/// The options that choose what is measured.
+#[derive(Debug, Args)]
+pub(super) struct Plan {
+    /// The parts of the comparison, separated by commas
+    #[arg(
+        long,
+        value_name = "STUDY",
+        value_delimiter = ',',
+        default_value = "scenarios,sizes,trade-off"
+    )]
+    studies: Vec<Study>,
+    /// The protocols: fast, patient, corosync, foca, chitchat, or one that you have added [default: all]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    protocols: Vec<String>,
+    /// The scenarios; `ringwright bench convergence --help` describes them [default: see --studies]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    scenarios: Vec<Scenario>,
+    /// The number of nodes in `scenarios` and `trade-off`; several numbers repeat them
+    #[arg(long, value_name = "N", value_delimiter = ',', default_value = "5", value_parser = clap::value_parser!(u32).range(2..=4096))]
+    nodes: Vec<u32>,
+    /// The numbers of nodes in `sizes` and `real`; rings end at 384 [default: 3,8,16,32; for `real` 3,8,16]
+    #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(2..=4096))]
+    sizes: Vec<u32>,
+    /// Runs of each scenario; `sizes` takes half as many, and above 8 nodes still fewer [default: 20; for `real` 3]
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    seeds: Option<u64>,
+    /// Simulated hours for each point of the trade-off; a sixth of it where hosts never stall
+    #[arg(long, default_value = "1", value_parser = hours)]
+    hours: f64,
+    #[command(flatten)]
+    network: NetworkOptions,
+}
+
+/// One run that is to be made.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Job {
+    /// The part of the comparison.
+    pub(super) study: Study,
+    /// The name of the protocol.
+    pub(super) protocol: String,
+    /// The length of its timers in percent of their defaults.
+    pub(super) scale: u32,
+    /// The number of nodes.
+    pub(super) nodes: u32,
+    /// The scenario, the network and the seed.
+    pub(super) trial: Trial,
+}
+
+impl Job {
+    /// Returns how long this job waits for its protocol.
+    pub(super) fn waits(&self, protocol: &Protocol) -> Waits {
+        let mut waits = protocol.waits(self.nodes, self.scale);
+        if self.study >= Study::Real {
+            waits.warm_up = REAL_WARM_UP;
+        }
+        waits
+    }
+
+    pub(super) fn simulate(&self, protocol: &Protocol) -> Measurement {
+        let mut cluster = protocol.simulation(self.nodes, self.scale, self.trial.seed);
+        self.trial.run(&mut *cluster, self.waits(protocol))
+    }
+}
+
+impl Plan {
+    /// Returns the protocols that the options name.
+    pub(super) fn choose<'a>(&self, all: &'a [Protocol]) -> Result<Vec<&'a Protocol>, Failure> {
+        let names: Vec<_> = all.iter().map(Protocol::name).collect();
+        for (index, name) in names.iter().enumerate() {
+            if names[..index].contains(name) {
+                return Err(Failure::new(format!("two protocols are called `{name}`")));
+            }
+            if name.is_empty() || name.contains([' ', ',']) {
+                return Err(Failure::new(format!(
+                    "the name `{name}` must be one word without commas"
+                )));
+            }
+        }
+        if let Some(unknown) = self
+            .protocols
+            .iter()
+            .find(|it| !names.contains(&it.as_str()))
+        {
+            return Err(Failure::new(format!(
+                "--protocols: `{unknown}` is not one of {}",
+                names.join(", ")
+            )));
+        }
+        let is_chosen = |it: &&Protocol| {
+            self.protocols.is_empty() || self.protocols.iter().any(|name| name == it.name())
+        };
+        Ok(all.iter().filter(is_chosen).collect())
+    }
+
+    /// Returns all jobs. The long ones come first, so that no core is left alone with one at the end.
+    pub(super) fn jobs(&self, protocols: &[&Protocol]) -> Result<Vec<Job>, Failure> {
+        let mut studies: BTreeSet<_> = self.studies.iter().copied().collect();
+        if studies.contains(&Study::Real) {
+            studies.insert(Study::RealSimulated);
+            let profile = self.network.profile();
+            if (Profile {
+                loss_permille: 0,
+                ..profile
+            }) != Profile::LAN
+            {
+                return Err(Failure::new(
+                    "real processes only run on the network `lan`, with or without --loss",
+                ));
+            }
+        }
+        let mut jobs = BTreeSet::new();
+        for (study, protocol) in studies
+            .into_iter()
+            .flat_map(|study| protocols.iter().map(move |it| (study, it)))
+        {
+            let scales = if study == Study::TradeOff {
+                &protocol.scales[..]
+            } else {
+                &[100]
+            };
+            for &nodes in self
+                .sizes_of(study)
+                .iter()
+                .filter(|it| protocol.allows(**it))
+            {
+                for trial in self.trials(study, nodes) {
+                    let protocol = protocol.name();
+                    jobs.extend(scales.iter().map(|&scale| Job {
+                        study,
+                        protocol: protocol.into(),
+                        scale,
+                        nodes,
+                        trial,
+                    }));
+                }
+            }
+        }
+        if jobs.is_empty() {
+            return Err(Failure::new(
+                "nothing to measure: these scenarios need more nodes, or these rings fewer",
+            ));
+        }
+        let mut jobs: Vec<_> = jobs.into_iter().collect();
+        // Real clusters of all sizes are mixed instead, so that the large ones don't all compete for the cores at once.
+        jobs.sort_by_key(|job| {
+            let size = if job.study == Study::Real {
+                0
+            } else {
+                job.nodes
+            };
+            std::cmp::Reverse((
+                size,
+                job.trial.idle_seconds,
+                job.trial.scenario,
+                job.trial.seed,
+            ))
+        });
+        Ok(jobs)
+    }
+
+    fn sizes_of(&self, study: Study) -> &[u32] {
+        match study {
+            Study::Scenarios | Study::TradeOff => &self.nodes,
+            _ if !self.sizes.is_empty() => &self.sizes,
+            Study::Sizes => &[3, 8, 16, 32],
+            Study::Real | Study::RealSimulated => &[3, 8, 16],
+        }
+    }
+
+    /// Returns the trials of one protocol in a study.
+    fn trials(&self, study: Study, nodes: u32) -> Vec<Trial> {
+        let profile = self.network.profile();
+        let usual = self.seeds.unwrap_or(20);
+        let (scenarios, seeds): (&[_], _) = match study {
+            Study::TradeOff => {
+                // On a quiet network no timeout is ever too short.
+                let networks = if profile.is_quiet() {
+                    vec![profile.with_stalls(), profile.with_loss()]
+                } else {
+                    vec![profile]
+                };
+                // Packets are lost all the time, so their effect shows much sooner than that of rare stalls.
+                let hours = |it: Profile| {
+                    if it.stall_interval_s == 0 {
+                        self.hours / 6.0
+                    } else {
+                        self.hours
+                    }
+                };
+                return networks
+                    .into_iter()
+                    .flat_map(|it| trade_off_trials(it, hours(it)))
+                    .collect();
+            }
+            Study::Scenarios => (&Scenario::ALL, usual),
+            Study::Sizes => (
+                &AT_EVERY_SIZE,
+                (usual * 32 / u64::from(nodes.max(8)).pow(2)).max(1),
+            ),
+            Study::Real => (&Scenario::ALL, self.seeds.unwrap_or(3)),
+            Study::RealSimulated => (&Scenario::ALL, CHECK_SEEDS),
+        };
+        let scenarios = if self.scenarios.is_empty() {
+            scenarios
+        } else {
+            &self.scenarios
+        };
+        let mut trials = Vec::new();
+        for &scenario in scenarios
+            .iter()
+            .filter(|it| it.nodes_min() <= nodes as usize)
+        {
+            // One scenario is enough to count the bytes of an idle cluster. Before a join, a node would be missing.
+            let counts_bytes = study != Study::Scenarios && scenario == Scenario::Kill;
+            let idle_seconds = if counts_bytes { IDLE_SECONDS } else { 0 };
+            trials.extend((0..seeds).map(|seed| Trial {
+                scenario,
+                profile,
+                idle_seconds,
+                seed,
+            }));
+        }
+        trials
+    }
+}
+
+/// A job and its result.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Run {
+    /// What was run.
+    #[serde(flatten)]
+    pub(super) job: Job,
+    /// The result.
+    pub(super) measurement: Measurement,
+}
+
+/// What the report says about a protocol.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Described {
+    /// The protocol's name.
+    pub(super) name: String,
+    /// What it is, and its default timers.
+    pub(super) about: String,
+    /// True if it is a Totem ring, whose members agree on each view.
+    pub(super) is_ring: bool,
+}
+
+impl Described {
+    /// Returns true for ringwright's two modes.
+    pub(super) fn is_ours(&self) -> bool {
+        ["fast", "patient"].contains(&self.name.as_str())
+    }
+
+    /// Returns the name for a plot, which has to make sense without the text around it.
+    pub(super) fn label(&self) -> String {
+        match (self.is_ours(), self.is_ring) {
+            (true, _) => format!("ringwright, {}", self.name),
+            (false, true) => format!("{} (model)", self.name),
+            (false, false) => self.name.clone(),
+        }
+    }
+}
+
+/// The content of results.json. The whole report follows from it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Results {
+    /// The protocols, in the order of the tables.
+    pub(super) protocols: Vec<Described>,
+    /// The shards that the runs are from.
+    shards: Vec<Part>,
+    /// The runs.
+    pub(super) runs: Vec<Run>,
+}
+
+impl Results {
+    pub(super) fn new(protocols: &[&Protocol], shard: Part, runs: Vec<Run>) -> Self {
+        let describe = |it: &&Protocol| Described {
+            name: it.name().into(),
+            about: it.about.clone(),
+            is_ring: it.is_ring(),
+        };
+        let mut results = Self::default();
+        results.add(Self {
+            protocols: protocols.iter().map(describe).collect(),
+            shards: vec![shard],
+            runs,
+        });
+        results
+    }
+
+    /// Adds other results. Their runs replace runs of the same job.
+    pub(super) fn add(&mut self, other: Self) {
+        for protocol in other.protocols {
+            if self.protocols.iter().all(|it| it.name != protocol.name) {
+                self.protocols.push(protocol);
+            }
+        }
+        self.shards.extend(other.shards);
+        let runs = self.runs.drain(..).chain(other.runs);
+        let by_job: BTreeMap<_, _> = runs.map(|run| (run.job, run.measurement)).collect();
+        self.runs = by_job
+            .into_iter()
+            .map(|(job, measurement)| Run { job, measurement })
+            .collect();
+    }
+
+    /// Returns the first shard that is missing, if the results are only a part of a run.
+    pub(super) fn missing_shard(&self) -> Option<Part> {
+        let mut expected = self
+            .shards
+            .iter()
+            .flat_map(|it| (1..=it.of).map(|index| Part { index, of: it.of }));
+        expected.find(|part| !self.shards.contains(part))
+    }
+}

@@ -1,0 +1,205 @@
+//! A protocol in the comparison: its name, its timers, and how its nodes are started.
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ringwright_node::ring::timing::Timing;
+use ringwright_sims::Implementation;
+use ringwright_sims::convergence::{Driver, Measurement, Totem, Trial, Waits, default_conf};
+
+use super::member::{Member, Start};
+use super::simulated::Simulation;
+
+/// The most nodes of a Totem ring: corosync's `PROCESSOR_COUNT_MAX`.
+const RING_NODES_MAX: u32 = 384;
+/// corosync 3.1's default `token` and `token_coefficient`, in ms.
+const TOKEN_MS: [(&str, u128); 2] = [("token", 3000), ("token_coefficient", 650)];
+
+/// Creates a node of a library.
+pub(super) type NewMember = fn(&Start) -> Box<dyn Member>;
+
+/// What kind of code a protocol is.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Kind {
+    /// A daemon that speaks Totem.
+    Ring {
+        /// The daemon.
+        implementation: Implementation,
+        /// True for ringwright with fast failure detection.
+        is_fast: bool,
+    },
+    /// A library behind the trait [`Member`].
+    Library {
+        /// Creates a node.
+        new: NewMember,
+        /// Runs a real node with the library's own sockets and clock. With `None`, a real node is a [`Member`] too.
+        run_natively: Option<fn(&Start) -> io::Result<()>>,
+        /// How long trials wait at the default timers.
+        waits: Waits,
+    },
+}
+
+/// A membership protocol that can be measured.
+#[derive(Clone, Debug)]
+pub struct Protocol {
+    /// The name in options, tables and plots.
+    name: String,
+    /// What the protocol is, and its default timers.
+    pub(super) about: String,
+    /// The lengths of its timers in the trade-off, in percent of the defaults.
+    pub(super) scales: Vec<u32>,
+    /// Its code.
+    pub(super) kind: Kind,
+}
+
+impl Protocol {
+    /// Describes a library. `name` is a short word for options and tables, `about` says in a line what the library is and which timers
+    /// it has, and `new` creates a node each time that one starts.
+    ///
+    /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fifth
+    /// to twice their defaults.
+    #[must_use]
+    pub fn new(name: &str, about: &str, new: fn(&Start) -> Box<dyn Member>) -> Self {
+        Self::library(name, about, new, Waits::default(), None)
+    }
+
+    pub(super) fn library(
+        name: &str,
+        about: &str,
+        new: NewMember,
+        waits: Waits,
+        run_natively: Option<fn(&Start) -> io::Result<()>>,
+    ) -> Self {
+        Self {
+            name: name.into(),
+            about: about.into(),
+            scales: vec![20, 50, 100, 200],
+            kind: Kind::Library {
+                new,
+                run_natively,
+                waits,
+            },
+        }
+    }
+
+    /// Returns ringwright's two modes and the model of corosync.
+    pub(super) fn rings() -> [Self; 3] {
+        let ring = |name: &str, about: &str, implementation, is_fast| Self {
+            name: name.into(),
+            about: about.into(),
+            // The defaults of the fast mode are the shortest timers of all, and corosync's the longest.
+            scales: if is_fast {
+                vec![100, 200, 400, 800]
+            } else {
+                vec![10, 25, 50, 100]
+            },
+            kind: Kind::Ring {
+                implementation,
+                is_fast,
+            },
+        };
+        [
+            ring(
+                "fast",
+                "ringwright over knet with fast failure detection, its default",
+                Implementation::Ringwright,
+                true,
+            ),
+            ring(
+                "patient",
+                "ringwright with corosync's timeouts, as it runs under Pacemaker or with services",
+                Implementation::Ringwright,
+                false,
+            ),
+            ring(
+                "corosync",
+                "a model of corosync 3.1.7 over knet; the token timeout is 3 s, plus 0.65 s for each node beyond two",
+                Implementation::Corosync3_1_7,
+                false,
+            ),
+        ]
+    }
+
+    /// Returns the name in options, tables and plots.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Runs a trial in virtual time, on `nodes` nodes with the default timers.
+    ///
+    /// # Panics
+    /// Panics if a ring would have more than 384 nodes.
+    #[must_use]
+    pub fn simulate(&self, nodes: u32, trial: &Trial) -> Measurement {
+        trial.run(
+            &mut *self.simulation(nodes, 100, trial.seed),
+            self.waits(nodes, 100),
+        )
+    }
+
+    pub(super) fn is_ring(&self) -> bool {
+        matches!(self.kind, Kind::Ring { .. })
+    }
+
+    /// Returns true if the protocol can have this many nodes.
+    pub(super) fn allows(&self, nodes: u32) -> bool {
+        !self.is_ring() || nodes <= RING_NODES_MAX
+    }
+
+    /// Returns a simulated cluster whose timers have `scale` percent of their default lengths.
+    pub(super) fn simulation(&self, nodes: u32, scale: u32, seed: u64) -> Box<dyn Driver> {
+        match self.kind {
+            Kind::Ring {
+                implementation,
+                is_fast,
+            } => Box::new(totem(implementation, is_fast, nodes, scale).simulation(seed)),
+            Kind::Library { new, .. } => Box::new(Simulation::new(new, nodes, scale, seed)),
+        }
+    }
+
+    /// Returns how long trials wait for such a cluster.
+    pub(super) fn waits(&self, nodes: u32, scale: u32) -> Waits {
+        match self.kind {
+            Kind::Ring {
+                implementation,
+                is_fast,
+            } => totem(implementation, is_fast, nodes, scale).waits(),
+            Kind::Library { waits, .. } => Waits {
+                warm_up: waits.warm_up * scale / 100,
+                reconnect: waits.reconnect * scale / 100,
+                limit: waits.limit * scale.max(100) / 100,
+            },
+        }
+    }
+}
+
+/// Returns the corosync.conf of a ring whose timers have `scale` percent of their default lengths.
+pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) -> String {
+    let mode = if is_fast { "fast" } else { "patient" };
+    let conf = Totem::with_key(&default_conf(nodes, first), "failure_detection", mode);
+    if scale == 100 {
+        return conf;
+    }
+    let mut timers = TOKEN_MS.to_vec();
+    if is_fast {
+        let timing = Timing::new(nodes as usize);
+        let detection = timing.detection();
+        let ms = |time: Duration| time.as_millis();
+        // `detect_silence` follows `token` by itself.
+        timers.extend([
+            ("detect_unreachable", ms(detection.unreachable)),
+            ("detect_suspect_timeout", ms(detection.suspect_timeout)),
+            ("detect_pulse", ms(detection.pulse)),
+        ]);
+    }
+    let set = |conf: String, (key, ms)| Totem::with_key(&conf, key, ms * u128::from(scale) / 100);
+    timers.into_iter().fold(conf, set)
+}
+
+fn totem(implementation: Implementation, is_fast: bool, nodes: u32, scale: u32) -> Totem {
+    // The network that is reserved for benchmarks.
+    let conf = ring_conf(is_fast, nodes, scale, Ipv4Addr::new(198, 18, 0, 1));
+    Totem::new(&conf, implementation).expect("a valid corosync.conf")
+}

@@ -1,0 +1,44 @@
+//! Turns the runs into a report: the answer in words, and then a section with plots and tables for each study.
+
+mod answer;
+mod document;
+mod runs;
+mod sections;
+
+use super::plan::{Results, Study};
+use document::Document;
+use runs::Runs;
+
+pub(super) fn build(results: &Results) -> Document {
+    let mut document = Document::default();
+    if let Some(missing) = results.missing_shard() {
+        let (index, of) = (missing.index, missing.of);
+        document.text(format!("These results are incomplete: shard {index}/{of} is missing. `merge` joins the results.json of all shards."));
+    }
+    let all = Runs::new(results);
+    let study = |study: Study| all.filter(|job| job.study == study);
+    let scenarios = study(Study::Scenarios).split(|job| (job.nodes, job.trial.profile));
+    let sizes = study(Study::Sizes).split(|job| job.trial.profile);
+    for ((nodes, profile), runs) in &scenarios {
+        answer::scenarios(&mut document, *nodes, *profile, runs);
+    }
+    for (_, runs) in &sizes {
+        answer::sizes(&mut document, runs);
+    }
+    answer::promises(&mut document, results);
+    for (index, ((nodes, profile), runs)) in scenarios.iter().enumerate() {
+        sections::scenarios(&mut document, (*nodes, *profile), runs, index == 0);
+    }
+    for (index, (profile, runs)) in sizes.iter().enumerate() {
+        sections::sizes(&mut document, *profile, runs, index);
+    }
+    for (nodes, runs) in study(Study::TradeOff).split(|job| job.nodes) {
+        sections::trade_off(&mut document, nodes, &runs);
+    }
+    for (profile, real) in study(Study::Real).split(|job| job.trial.profile) {
+        let simulated = study(Study::RealSimulated).filter(|job| job.trial.profile == profile);
+        sections::real(&mut document, profile, &real, &simulated);
+    }
+    sections::method(&mut document, results);
+    document
+}

@@ -1,0 +1,375 @@
+//! The sections of the report, one for each study.
+
+use ringwright_sims::convergence::{LASTING, Profile, Scenario};
+use ringwright_term::counted;
+use ringwright_trace::bench::chart::{self, Chart, Measure, Panel, Point, Spacing};
+use ringwright_trace::bench::convergence::{Summary, TRADE_OFF_HEAD, time_axis, trade_off_chart};
+use ringwright_trace::bench::sample::Sample;
+use ringwright_trace::bench::table::{self, Table};
+
+use super::document::{Block, Document};
+use super::runs::Runs;
+use crate::compare::plan::{Described, Results};
+
+/// The ratio between real processes and their simulation beyond which a figure is marked, in either direction.
+const RATIO_MAX: f64 = 1.5;
+
+fn table<'a>(left: usize, head: impl IntoIterator<Item = &'a str>) -> Table {
+    Table::new(left, head.into_iter().map(String::from).collect())
+}
+
+/// Returns `text` for the first row of a group, and nothing for the others.
+fn first(index: usize, text: &impl ToString) -> String {
+    if index == 0 {
+        text.to_string()
+    } else {
+        String::new()
+    }
+}
+
+/// Adds the table of all scenarios for one cluster. `explains` adds what the scenarios and columns mean.
+pub(super) fn scenarios(
+    document: &mut Document,
+    (nodes, profile): (u32, Profile),
+    runs: &Runs<'_>,
+    explains: bool,
+) {
+    document.heading(format!("Scenarios with {nodes} nodes"));
+    let mut legend = table(2, ["scenario", "what happens"]);
+    let mut times = table(
+        2,
+        [
+            "scenario", "protocol", "median", "99 %", "max", "views", "excluded", "B/node/s",
+            "runs",
+        ],
+    );
+    for (scenario, runs) in runs.split(|job| job.trial.scenario) {
+        legend.row(vec![scenario.to_string(), scenario.description().into()]);
+        for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
+            let mut row = vec![first(index, &scenario), protocol.name.clone()];
+            row.extend(summary.time_cells());
+            row.extend([
+                table::many(summary.view_counts().median()),
+                table::rate(summary.exclusions()),
+            ]);
+            row.extend([
+                table::many(summary.fault_bytes(nodes)),
+                summary.runs().to_string(),
+            ]);
+            times.row(row);
+        }
+    }
+    document.text(format!("The network has {profile}."));
+    if explains {
+        document.0.push(Block::Table(legend));
+        document.text(format!(
+            "The time runs from the fault until all healthy nodes have the same view. From `{}` on, faults last {} s, and the time is \
+             the total in which the healthy nodes had no common view with all of them, or their ring stood still. For a rolling restart it is the mean for one node. `views` is the \
+             median number of different views on the way, `excluded` the mean number of healthy nodes that were dropped, and \
+             `B/node/s` the traffic meanwhile. With fewer than 100 runs, the 99th percentile is the maximum.",
+            Scenario::FlappingLink,
+            LASTING.as_secs()
+        ));
+    }
+    document.0.push(Block::Table(times));
+}
+
+/// Adds the chart and the table of growing clusters. `index` tells the files of several networks apart.
+pub(super) fn sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, index: usize) {
+    document.heading("Sizes");
+    document.text(format!(
+        "All protocols have their default timers. The network has {profile}."
+    ));
+    let mut rows = table(
+        3,
+        [
+            "scenario",
+            "nodes",
+            "protocol",
+            "median",
+            "max",
+            "views",
+            "idle B/node/s",
+            "runs",
+        ],
+    );
+    for ((scenario, nodes), runs) in runs.split(|job| (job.trial.scenario, job.nodes)) {
+        for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
+            let [median, _, max] = summary.time_cells();
+            let bytes = summary
+                .idle_bytes(nodes)
+                .map_or_else(String::new, table::many);
+            let (views, count) = (
+                table::many(summary.view_counts().median()),
+                summary.runs().to_string(),
+            );
+            rows.row(vec![
+                first(index, &scenario),
+                first(index, &nodes),
+                protocol.name.clone(),
+                median,
+                max,
+                views,
+                bytes,
+                count,
+            ]);
+        }
+    }
+    let name = if index == 0 {
+        "sizes".into()
+    } else {
+        format!("sizes-{}", index + 1)
+    };
+    document.0.extend([
+        Block::Chart(name, sizes_chart(profile, runs)),
+        Block::Table(rows),
+    ]);
+}
+
+fn sizes_chart(profile: Profile, runs: &Runs<'_>) -> Chart {
+    let time = |nodes: u32, it: &Summary| Some(it.times().point(nodes.into()));
+    let scenarios = runs.split(|job| job.trial.scenario).into_iter();
+    let mut panels: Vec<_> = scenarios
+        .map(|(scenario, runs)| panel(scenario.to_string(), time_axis(), &runs, time))
+        .collect();
+    let idle = runs.filter(|job| job.trial.idle_seconds > 0);
+    if idle.summary().is_some() {
+        let bytes = Measure {
+            name: "bytes".into(),
+            label: |value| table::short(value, "B"),
+            ..time_axis()
+        };
+        let point =
+            |nodes, it: &Summary| Some(Sample::new(it.idle_bytes(nodes))?.point(nodes.into()));
+        panels.push(panel(
+            "idle: bytes per node and second".into(),
+            bytes,
+            &idle,
+            point,
+        ));
+    }
+    Chart {
+        title: "Time until all healthy nodes agree, as clusters grow".into(),
+        subtitle: format!(
+            "Simulated at the default timers, with {profile}. Medians; bars reach from the least to the most."
+        ),
+        lines: runs.names(),
+        rows: chart::rows(panels, 2),
+        x: nodes_axis(runs),
+    }
+}
+
+fn nodes_axis(runs: &Runs<'_>) -> Measure {
+    let sizes = runs.split(|job| job.nodes).into_iter();
+    Measure {
+        name: "nodes".into(),
+        spacing: Spacing::Logarithmic,
+        label: |value| format!("{value:.0}"),
+        ticks: Some(sizes.map(|(nodes, _)| nodes.into()).collect()),
+    }
+}
+
+/// Returns a panel with a line over the numbers of nodes for each protocol.
+fn panel(
+    heading: String,
+    y: Measure,
+    runs: &Runs<'_>,
+    point: impl Fn(u32, &Summary) -> Option<Point>,
+) -> Panel {
+    let line = |protocol: &Described| {
+        let sizes = runs.of(protocol).split(|job| job.nodes).into_iter();
+        sizes
+            .filter_map(|(nodes, runs)| point(nodes, &runs.summary()?))
+            .collect()
+    };
+    let points = runs.protocols.iter().map(line).collect();
+    Panel { heading, y, points }
+}
+
+/// Adds the chart and the tables of detection time against false exclusions.
+pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
+    document.heading(format!(
+        "Detection time against false exclusions, with {nodes} nodes"
+    ));
+    document.text(
+        "Each protocol runs with all of its timers scaled by the same factor; 100 % is its default. A cluster idles for ten minutes, in \
+         which exclusions of healthy nodes are counted, and then a node is cut off. Compare protocols at the same rate of exclusions \
+         (Chen, Toueg and Aguilera, 2002), and mind the bytes. `count` is the number of exclusions; a small count gives only a rough rate.",
+    );
+    let (mut panels, mut tables) = (Vec::new(), Vec::new());
+    for (profile, runs) in runs.split(|job| job.trial.profile) {
+        let mut rows = table(1, ["protocol", "timers"].into_iter().chain(TRADE_OFF_HEAD));
+        let (mut lines, mut hours) = (Vec::new(), 0.0_f64);
+        for protocol in runs.protocols {
+            let scales = runs.of(protocol).split(|job| job.scale).into_iter();
+            let mut points = Vec::new();
+            for (index, (scale, summary)) in scales
+                .filter_map(|(scale, it)| Some((scale, it.summary()?)))
+                .enumerate()
+            {
+                let mut row = vec![first(index, &protocol.name), format!("{scale} %")];
+                row.extend(summary.trade_off_cells(nodes));
+                rows.row(row);
+                points.extend(summary.trade_off_point());
+                hours = hours.max(summary.idle_hours());
+            }
+            lines.push(points);
+        }
+        let heading = match (
+            profile.stall_interval_s,
+            f64::from(profile.loss_permille) / 10.0,
+        ) {
+            (0, loss) => format!("{loss} % loss"),
+            (_, 0.0) => "hosts that stall".into(),
+            (_, loss) => format!("stalls and {loss} % loss"),
+        };
+        panels.push((heading, lines));
+        let caption = format!(
+            "Each row covers {} hours, with {profile}.",
+            table::digits(hours)
+        );
+        tables.extend([Block::Text(caption), Block::Table(rows)]);
+    }
+    let subtitle = format!(
+        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better."
+    );
+    let chart = trade_off_chart(subtitle, runs.names(), panels);
+    document
+        .0
+        .push(Block::Chart(format!("trade-off-{nodes}"), chart));
+    document.0.extend(tables);
+}
+
+/// A figure of real processes, and the same figure of their simulation.
+struct Checked {
+    /// The scenario or measure, the number of nodes, and the protocol.
+    labels: [String; 3],
+    /// The real runs and the simulated runs.
+    samples: [Sample; 2],
+    /// Formats a value.
+    show: fn(f64) -> String,
+}
+
+impl Checked {
+    fn ratio(&self) -> f64 {
+        self.samples[0].median() / self.samples[1].median()
+    }
+
+    /// The ratio is no number if both figures are zero, or both never converged. The simulation is right then, and this is false.
+    fn is_off(&self) -> bool {
+        self.ratio().max(1.0 / self.ratio()) > RATIO_MAX
+    }
+
+    fn row(&self) -> Vec<String> {
+        let mut row = self.labels.to_vec();
+        row.extend(
+            self.samples
+                .iter()
+                .flat_map(|it| [it.median(), it.min(), it.max()].map(self.show)),
+        );
+        let ratio = Some(self.ratio()).filter(|it| it.is_finite());
+        row.push(ratio.map_or("-".into(), |it| format!("{it:.2}")));
+        row.push(if self.is_off() {
+            "*".into()
+        } else {
+            String::new()
+        });
+        row
+    }
+}
+
+/// Pairs each figure of real processes with its simulation.
+fn checked(real: &Runs<'_>, simulated: &Runs<'_>) -> Vec<Checked> {
+    let (mut figures, mut idle) = (Vec::new(), Vec::new());
+    for ((scenario, nodes), runs) in real.split(|job| (job.trial.scenario, job.nodes)) {
+        let counterpart =
+            simulated.filter(|job| (job.trial.scenario, job.nodes) == (scenario, nodes));
+        let pair = |(protocol, real)| Some((protocol, [real, counterpart.of(protocol).summary()?]));
+        for (index, (protocol, pair)) in runs.by_protocol().into_iter().filter_map(pair).enumerate()
+        {
+            let labels = |what: &str| {
+                [
+                    first(index, &what),
+                    first(index, &nodes),
+                    protocol.name.clone(),
+                ]
+            };
+            let (samples, show): (_, fn(f64) -> String) = if scenario.is_lasting() {
+                (pair.each_ref().map(Summary::view_counts), table::many)
+            } else {
+                (pair.each_ref().map(Summary::times), table::seconds)
+            };
+            figures.push(Checked {
+                labels: labels(scenario.as_str()),
+                samples,
+                show,
+            });
+            // Other scenarios don't observe an idle cluster, although a little real time passes.
+            if scenario == Scenario::Kill
+                && let [Some(real), Some(simulated)] =
+                    pair.each_ref().map(|it| Sample::new(it.idle_bytes(nodes)))
+            {
+                idle.push(Checked {
+                    labels: labels("idle B/node/s"),
+                    samples: [real, simulated],
+                    show: table::many,
+                });
+            }
+        }
+    }
+    figures.extend(idle);
+    figures
+}
+
+/// Adds the ratios between real processes and their simulation.
+pub(super) fn real(
+    document: &mut Document,
+    profile: Profile,
+    real: &Runs<'_>,
+    simulated: &Runs<'_>,
+) {
+    let figures = checked(real, simulated);
+    let mut rows = table(
+        3,
+        [
+            "scenario",
+            "nodes",
+            "protocol",
+            "real",
+            "min",
+            "max",
+            "simulated",
+            "min",
+            "max",
+            "ratio",
+            "",
+        ],
+    );
+    for figure in &figures {
+        rows.row(figure.row());
+    }
+    document.heading("Real processes against their simulation");
+    document.text(format!(
+        "Of {}, {} differ by more than a factor of {RATIO_MAX}; they have a star. The ratio is the real median over the simulated \
+         one. Real processes ran in network namespaces of one machine, with {} % loss, and both sides warmed up for only 10 s. \
+         Logs don't show when a ring stands still, so lasting faults compare the number of views instead of a time.",
+        counted(figures.len(), "figure"),
+        figures.iter().filter(|it| it.is_off()).count(),
+        f64::from(profile.loss_permille) / 10.0
+    ));
+    document.0.push(Block::Table(rows));
+}
+
+/// Adds what was measured, and what the simulation leaves out.
+pub(super) fn method(document: &mut Document, results: &Results) {
+    document.heading("What was measured");
+    for protocol in &results.protocols {
+        document.text(format!("`{}`: {}.", protocol.name, protocol.about));
+    }
+    document.text(
+        "Unless a figure is called real, the protocols' own code ran on a simulated network and clock. Processor time, encryption and IP \
+         fragments cost nothing there. Each process takes as long to start and stop as its real counterpart. Bytes include the headers \
+         of Ethernet, IP and UDP. Equal seeds give all protocols the same faults, and give the same figures again, except for \
+         chitchat, which draws its randomness from the system.",
+    );
+}

@@ -1,0 +1,266 @@
+//! The options and the statistics that both benchmarks of membership convergence use.
+
+use clap::{Args, ValueEnum};
+use ringwright_sims::convergence::{Measurement, Outage, Profile, Scenario, Trial};
+
+use super::chart::{Chart, Measure, Panel, Point, Spacing};
+use super::sample::{Sample, float};
+use super::table;
+
+/// Seconds for which a cluster is observed before each cut of a trade-off.
+const IDLE_SECONDS: u32 = 600;
+
+/// The named profiles.
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Named {
+    /// A quiet local network
+    Lan,
+    /// Virtual machines, each of which stalls for 0.01 to 5 s four times an hour
+    Vm,
+    /// Three regions, with a round trip of 60 ms between them
+    Regions,
+    /// A network that loses 10 % of all packets
+    Lossy,
+}
+
+/// The options that describe the network.
+#[derive(Clone, Debug, Args)]
+#[command(next_help_heading = "Network")]
+pub struct NetworkOptions {
+    /// The profile of the network; the other options change single values of it
+    #[arg(long, value_name = "PROFILE", default_value = "lan")]
+    network: Named,
+    /// The least one-way latency in ms; up to as much again is added at random
+    #[arg(long, value_name = "MS", value_parser = |text: &str| scaled(text, 1000, 10_000))]
+    latency: Option<u32>,
+    /// The share of packets that each link loses, in percent
+    #[arg(long, value_name = "PERCENT", value_parser = |text: &str| scaled(text.trim_end_matches('%'), 10, 100))]
+    loss: Option<u32>,
+    /// The mean time between two stalls of the same host, in seconds; 0 means never
+    #[arg(long, value_name = "SECONDS")]
+    stall_every: Option<u32>,
+    /// The longest stall in ms [default: 5000]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(10..=600_000))]
+    stall_max: Option<u32>,
+}
+
+impl NetworkOptions {
+    /// Returns the network that the options describe.
+    pub fn profile(&self) -> Profile {
+        let named = match self.network {
+            Named::Lan => Profile::LAN,
+            Named::Vm => Profile::VM,
+            Named::Regions => Profile::REGIONS,
+            Named::Lossy => Profile::LOSSY,
+        };
+        // The length of stalls would mean nothing on hosts that never stall.
+        let implied = self.stall_max.map(|_| Profile::VM.stall_interval_s);
+        Profile {
+            latency_us: self.latency.unwrap_or(named.latency_us),
+            loss_permille: self.loss.unwrap_or(named.loss_permille),
+            stall_interval_s: self
+                .stall_every
+                .or(implied)
+                .unwrap_or(named.stall_interval_s),
+            stall_max_ms: self.stall_max.unwrap_or(named.stall_max_ms),
+            ..named
+        }
+    }
+}
+
+/// Parses a decimal number from 0 to `max`, and returns it multiplied by `factor` and rounded up.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the range is checked"
+)]
+fn scaled(text: &str, factor: u32, max: u32) -> Result<u32, String> {
+    let number = text
+        .parse()
+        .ok()
+        .filter(|it| (0.0..=f64::from(max)).contains(it));
+    let number: f64 = number.ok_or_else(|| format!("must be a number from 0 to {max}"))?;
+    // The subtraction keeps an inexact product such as 1.1 × 1000 from being rounded up.
+    Ok((number * f64::from(factor) - 1e-6).ceil() as u32)
+}
+
+/// Parses the hours for which an idle cluster is observed.
+pub fn hours(text: &str) -> Result<f64, String> {
+    let hours = text.parse().ok().filter(|it| *it > 0.0 && *it <= 10_000.0);
+    hours.ok_or_else(|| "must be a number above 0 and up to 10000".into())
+}
+
+/// Returns the trials for one point of a trade-off. Together they observe an idle cluster for at least `hours`. Each ends with a cut,
+/// so the detection time is that of a failure detector that has adapted to the network.
+pub fn trade_off_trials(profile: Profile, hours: f64) -> impl Iterator<Item = Trial> {
+    let seeds =
+        (0..).take_while(move |&seed| float(seed) * f64::from(IDLE_SECONDS) < hours * 3600.0);
+    seeds.map(move |seed| Trial {
+        scenario: Scenario::Cut,
+        profile,
+        idle_seconds: IDLE_SECONDS,
+        seed,
+    })
+}
+
+/// The measurements of one scenario with one protocol, which differ only in their seeds.
+#[derive(Clone, Debug)]
+pub struct Summary(Vec<Measurement>);
+
+impl Summary {
+    /// Returns `None` if there are no measurements.
+    pub fn new(measurements: impl IntoIterator<Item = Measurement>) -> Option<Self> {
+        let all: Vec<_> = measurements.into_iter().collect();
+        (!all.is_empty()).then_some(Self(all))
+    }
+
+    /// Returns the number of runs.
+    pub fn runs(&self) -> usize {
+        self.0.len()
+    }
+
+    fn sample(&self, value: impl Fn(&Measurement) -> f64) -> Sample {
+        Sample::new(self.0.iter().map(value)).expect("a summary is not empty")
+    }
+
+    /// Returns the times until the views agreed. A run in which they never did counts as infinite.
+    pub fn times(&self) -> Sample {
+        self.sample(|it| it.seconds.unwrap_or(f64::INFINITY))
+    }
+
+    /// Returns the median, the 99th percentile and the maximum of the times, as cells of a table.
+    pub fn time_cells(&self) -> [String; 3] {
+        let times = self.times();
+        [times.median(), times.percentile(99), times.max()].map(table::seconds)
+    }
+
+    /// Returns the numbers of different views after the fault.
+    pub fn view_counts(&self) -> Sample {
+        self.sample(|it| it.fault.views.into())
+    }
+
+    /// Returns the mean number of healthy nodes that were excluded after the fault.
+    pub fn exclusions(&self) -> f64 {
+        self.sample(|it| it.fault.exclusions.into()).mean()
+    }
+
+    /// Returns the median of the bytes that each of `nodes` nodes sent per second after the fault.
+    pub fn fault_bytes(&self, nodes: u32) -> f64 {
+        let rate = |it: &Measurement| float(it.fault.bytes) / it.fault.seconds.max(1e-9);
+        self.sample(rate).median() / f64::from(nodes)
+    }
+
+    /// Returns the median seconds without a ring after the fault.
+    pub fn without_ring(&self) -> f64 {
+        self.outage(|outage| outage.without_ring)
+    }
+
+    /// Returns the median seconds without quorum after the fault; infinite if quorum doesn't return while the fault lasts.
+    pub fn without_quorum(&self) -> f64 {
+        self.outage(|outage| {
+            if outage.ends_without_quorum {
+                f64::INFINITY
+            } else {
+                outage.without_quorum
+            }
+        })
+    }
+
+    fn outage(&self, value: impl Fn(Outage) -> f64) -> f64 {
+        // A cluster that never formed has no period after the fault.
+        let of = |it: &Measurement| it.fault.outage.map_or(f64::INFINITY, &value);
+        self.sample(of).median()
+    }
+
+    /// Returns the hours for which idle clusters were observed in all runs together.
+    pub fn idle_hours(&self) -> f64 {
+        self.0.iter().map(|it| it.idle.seconds).sum::<f64>() / 3600.0
+    }
+
+    /// Returns the number of healthy nodes that idle clusters excluded in all runs together.
+    pub fn idle_exclusions(&self) -> u32 {
+        self.0.iter().map(|it| it.idle.exclusions).sum()
+    }
+
+    /// Returns the healthy nodes that an idle cluster excludes per hour; `None` if no cluster formed.
+    pub fn exclusions_per_hour(&self) -> Option<f64> {
+        self.per_idle_hour(self.idle_exclusions())
+    }
+
+    fn per_idle_hour(&self, count: u32) -> Option<f64> {
+        let hours = self.idle_hours();
+        (hours > 0.0).then(|| f64::from(count) / hours)
+    }
+
+    /// Returns the bytes that each of `nodes` idle nodes sends per second; `None` if no cluster formed.
+    pub fn idle_bytes(&self, nodes: u32) -> Option<f64> {
+        let bytes = float(self.0.iter().map(|it| it.idle.bytes).sum());
+        let seconds = self.idle_hours() * 3600.0;
+        (seconds > 0.0).then(|| bytes / seconds / f64::from(nodes))
+    }
+
+    /// Returns the cells of a trade-off's table, under [`TRADE_OFF_HEAD`].
+    pub fn trade_off_cells(&self, nodes: u32) -> [String; 6] {
+        let views = self.0.iter().map(|it| it.idle.views).sum();
+        let (times, none) = (self.times(), || "-".to_owned());
+        [
+            table::seconds(times.median()),
+            table::seconds(times.max()),
+            self.exclusions_per_hour().map_or_else(none, table::rate),
+            self.idle_exclusions().to_string(),
+            self.per_idle_hour(views).map_or_else(none, table::rate),
+            self.idle_bytes(nodes).map_or_else(none, table::many),
+        ]
+    }
+
+    /// Returns the point of a trade-off's chart: the detection time over the rate of false exclusions.
+    pub fn trade_off_point(&self) -> Option<Point> {
+        Some(self.times().point(self.exclusions_per_hour()?))
+    }
+}
+
+/// The headings of [`Summary::trade_off_cells`].
+pub const TRADE_OFF_HEAD: [&str; 6] = [
+    "cut: median",
+    "max",
+    "excluded/h",
+    "count",
+    "views/h",
+    "B/node/s",
+];
+
+/// Returns an axis of seconds on a logarithmic scale.
+pub fn time_axis() -> Measure {
+    Measure {
+        name: "time".into(),
+        spacing: Spacing::Logarithmic,
+        label: |value| table::short(value, "s"),
+        ticks: None,
+    }
+}
+
+/// Returns the chart of detection time over the rate of mistakes, after Chen, Toueg and Aguilera, "On the Quality of Service of Failure
+/// Detectors" (2002). Each panel has a heading, and the points of each line.
+pub fn trade_off_chart(
+    subtitle: String,
+    lines: Vec<String>,
+    panels: Vec<(String, Vec<Vec<Point>>)>,
+) -> Chart {
+    let panel = |(heading, points)| Panel {
+        heading,
+        y: time_axis(),
+        points,
+    };
+    Chart {
+        title: "Time to agree on a lost node, over false exclusions".into(),
+        subtitle,
+        lines,
+        rows: vec![panels.into_iter().map(panel).collect()],
+        x: Measure {
+            name: "healthy nodes excluded per hour".into(),
+            spacing: Spacing::Counts,
+            label: |value| table::short(value, ""),
+            ticks: None,
+        },
+    }
+}

@@ -1,0 +1,358 @@
+//! Takes a cluster through a scenario.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ringwright_node::NodeId;
+
+use super::views::{Role, Views};
+use super::{Driver, LASTING, Measurement, Period, Profile, Scenario, Trial, Waits};
+use crate::Rng;
+use crate::script::{Link, Store, Verb};
+
+/// The time within which all nodes of a cold start begin.
+const START_SPREAD: Duration = Duration::from_millis(100);
+/// The fault comes at a random point of this time, so that it isn't in step with any protocol's timers.
+const FAULT_SPREAD: Duration = Duration::from_secs(5);
+/// The least time for which a cut goes on after the others have noticed it, so that the isolated node notices too.
+const CUT_MIN: Duration = Duration::from_secs(10);
+/// The time that a cluster is still observed after it has agreed. Quorum follows a new ring, and so does the next restart.
+const AFTERMATH: Duration = Duration::from_secs(2);
+/// The most nodes that a rolling restart restarts. Further restarts cost time and show nothing new.
+const RESTARTS_MAX: usize = 16;
+/// The time between two changes of a flapping link, and between two pauses.
+const BEAT: Duration = Duration::from_secs(20);
+
+/// Something that is planned for a later time.
+#[derive(Debug)]
+enum Planned {
+    /// These verbs are applied.
+    Verbs(Vec<Verb>),
+    /// This host stands still for this long.
+    Stall(NodeId, Duration),
+    /// This host runs again.
+    Resume(NodeId),
+}
+
+/// A cluster during a trial.
+struct Experiment<'a> {
+    /// The cluster.
+    driver: &'a mut dyn Driver,
+    /// All nodes, ascending.
+    all: Vec<NodeId>,
+    /// All nodes in the order in which the scenario picks its victims.
+    victims: Vec<NodeId>,
+    /// The network.
+    profile: Profile,
+    /// The time limit for each agreement.
+    limit: Duration,
+    /// What the nodes have reported.
+    views: Views,
+    /// What will happen, by its time.
+    agenda: BTreeMap<Duration, Vec<Planned>>,
+    /// The time and the length of the profile's next stall.
+    next_stall: Option<(Duration, Duration)>,
+    /// Draws the scenario's times.
+    rng: Rng,
+    /// Draws the profile's stalls. It is separate, so that the faults don't depend on how many stalls came before.
+    stall_rng: Rng,
+    /// The bytes that had been sent when the current period began.
+    bytes_before: u64,
+}
+
+pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measurement {
+    let mut rng = Rng::new(trial.seed ^ 0xC0_4E26);
+    let all = driver.nodes();
+    let mut victims = all.clone();
+    victims.sort_by_cached_key(|_| rng.bits());
+    let mut experiment = Experiment {
+        driver,
+        views: Views::new(&all),
+        all,
+        victims,
+        profile: trial.profile,
+        limit: waits.limit,
+        agenda: BTreeMap::new(),
+        next_stall: None,
+        stall_rng: Rng::new(rng.bits()),
+        rng,
+        bytes_before: 0,
+    };
+    // Only a cold start measures how a cluster forms under loss. In the other scenarios, a failure to form would hide their result.
+    experiment.set_all_links((trial.scenario != Scenario::ColdStart).then_some(0));
+    let mut measurement = Measurement::default();
+    if trial.scenario == Scenario::ColdStart
+        || experiment
+            .prepare(trial, waits, &mut measurement.idle)
+            .is_some()
+    {
+        experiment.begin_period();
+        measurement.seconds = experiment.suffer(trial.scenario).map(|it| it.as_secs_f64());
+        measurement.fault = experiment.period();
+    }
+    measurement
+}
+
+impl Experiment<'_> {
+    /// Runs all that comes before the fault. Returns `None` if the views don't converge.
+    fn prepare(&mut self, trial: &Trial, waits: Waits, idle: &mut Period) -> Option<()> {
+        let (victim, others) = (self.victims[0], self.victims[1..].to_vec());
+        let is_join = trial.scenario == Scenario::Join;
+        self.start(&if is_join {
+            others.clone()
+        } else {
+            self.all.clone()
+        });
+        self.until_agreed()?;
+        if self.profile.loss_permille > 0 {
+            self.set_all_links(None);
+        }
+        self.pass(waits.warm_up);
+        // The stalls begin here, so that all protocols get the same ones however long they took to warm up.
+        self.plan_stall();
+        self.begin_period();
+        self.pass(Duration::from_secs(trial.idle_seconds.into()));
+        *idle = self.period();
+        let wait = self.rng.duration(FAULT_SPREAD);
+        self.pass(wait);
+        self.until_settled()?;
+        if trial.scenario == Scenario::Heal {
+            self.isolate(&[victim]);
+            self.until_agreed()?;
+            let wait = CUT_MIN + self.rng.duration(waits.reconnect);
+            self.pass(wait);
+            self.until_settled()?;
+        }
+        Some(())
+    }
+
+    /// Applies a scenario, and returns its [time](Measurement::seconds).
+    fn suffer(&mut self, scenario: Scenario) -> Option<Duration> {
+        let (from, all, victim) = (self.driver.now(), self.all.clone(), self.victims[0]);
+        match scenario {
+            Scenario::ColdStart => self.start(&all),
+            Scenario::Join => self.start(&[victim]),
+            Scenario::Leave => self.end(Verb::Leave(victim), Role::Leaving),
+            Scenario::Kill => self.end(Verb::Crash(victim), Role::Gone),
+            Scenario::Cut => self.isolate(&[victim]),
+            Scenario::Heal => {
+                self.set_role(&[victim], Role::Healthy);
+                self.apply(&self.both_ways(&[victim], &all, None));
+            }
+            Scenario::RollingRestart => return self.restart_in_turn(),
+            Scenario::Crashes => {
+                let lost = self.victims[..(all.len() / 4).max(2)].to_vec();
+                // A host without power doesn't refuse packets, unlike a host whose process was killed.
+                self.isolate(&lost);
+                self.apply(&lost.into_iter().map(Verb::Crash).collect::<Vec<_>>());
+            }
+            _ => {
+                self.begin_lasting(scenario);
+                self.pass(LASTING);
+                return Some(self.views.time_without_agreement(from, from + LASTING));
+            }
+        }
+        let agreed = self.until_agreed()?;
+        self.pass(AFTERMATH);
+        Some(agreed.saturating_sub(from))
+    }
+
+    fn begin_lasting(&mut self, scenario: Scenario) {
+        let (now, all, victims) = (self.driver.now(), self.all.clone(), self.victims.clone());
+        match scenario {
+            Scenario::FlappingLink => {
+                self.set_role(&victims[..1], Role::Sick);
+                for beat in 0..6 {
+                    let loss = (beat % 2 == 0).then_some(1000);
+                    let verbs = self.links(&all, &victims[..1], loss);
+                    self.plan(now + BEAT * beat, Planned::Verbs(verbs));
+                }
+            }
+            Scenario::LossyNode => {
+                self.set_role(&victims[..1], Role::Sick);
+                self.apply(&self.links(&victims[..1], &all, Some(800)));
+            }
+            Scenario::Star => self.apply(&self.links(&victims[1..], &victims[1..], Some(1000))),
+            Scenario::IsolatedAndStar => {
+                self.isolate(&victims[..1]);
+                self.apply(&self.links(&victims[2..], &victims[2..], Some(1000)));
+            }
+            Scenario::Chained => self.apply(&self.links(&victims[..2], &victims[..2], Some(1000))),
+            Scenario::Pauses => {
+                let mut lengths = [250, 500, 1000, 2000, 4000, 8000];
+                lengths.sort_by_cached_key(|_| self.rng.bits());
+                for (beat, length) in (0..).zip(lengths) {
+                    let node = *self.rng.pick(&all);
+                    let stall = Planned::Stall(node, Duration::from_millis(length));
+                    self.plan(now + BEAT * beat, stall);
+                }
+            }
+            _ => unreachable!("{scenario} is no lasting fault"),
+        }
+    }
+
+    /// Restarts one node after another, and returns the mean time until all agreed again.
+    fn restart_in_turn(&mut self) -> Option<Duration> {
+        let (mut total, mut count) = (Duration::ZERO, 0);
+        for node in self.victims.clone().into_iter().take(RESTARTS_MAX) {
+            self.until_settled()?;
+            let from = self.driver.now();
+            self.end(Verb::Restart(node), Role::Restarting);
+            total += self.until_agreed()?.saturating_sub(from);
+            count += 1;
+            self.pass(AFTERMATH);
+            self.set_role(&[node], Role::Healthy);
+        }
+        Some(total / count)
+    }
+
+    /// Starts a single node at once, or several within [`START_SPREAD`].
+    fn start(&mut self, nodes: &[NodeId]) {
+        self.set_role(nodes, Role::Healthy);
+        let now = self.driver.now();
+        let spread = if nodes.len() == 1 {
+            Duration::ZERO
+        } else {
+            START_SPREAD
+        };
+        for &node in nodes {
+            let (at, store) = (now + self.rng.duration(spread), Store::Kept);
+            self.plan(at, Planned::Verbs(vec![Verb::Start { node, store }]));
+        }
+    }
+
+    /// Applies a verb that ends a node's process.
+    fn end(&mut self, verb: Verb, role: Role) {
+        let node = verb.node().expect("the verb names a node");
+        self.set_role(&[node], role);
+        self.views.forget(node, self.driver.now());
+        self.apply(&[verb]);
+    }
+
+    fn isolate(&mut self, nodes: &[NodeId]) {
+        self.set_role(nodes, Role::Gone);
+        self.apply(&self.both_ways(nodes, &self.all, Some(1000)));
+    }
+
+    /// Gives all links this loss per thousand, or else the profile's.
+    fn set_all_links(&mut self, loss: Option<u32>) {
+        self.apply(&self.links(&self.all, &self.all, loss));
+    }
+
+    fn both_ways(&self, one: &[NodeId], other: &[NodeId], loss: Option<u32>) -> Vec<Verb> {
+        [self.links(one, other, loss), self.links(other, one, loss)].concat()
+    }
+
+    /// Returns the verbs that give these links the profile's latency, and this loss per thousand or else the profile's.
+    fn links(&self, from: &[NodeId], to: &[NodeId], loss: Option<u32>) -> Vec<Verb> {
+        let position = |node: &NodeId| self.all.binary_search(node).expect("a known node");
+        let mut verbs = Vec::new();
+        for sender in from {
+            for receiver in to.iter().filter(|receiver| *receiver != sender) {
+                let usual = self
+                    .profile
+                    .link(position(sender), position(receiver), self.all.len());
+                let link = match loss {
+                    None => usual,
+                    Some(1000) => Link::cut(),
+                    Some(loss) => Link { loss, ..usual },
+                };
+                let (from, to) = (vec![*sender], vec![*receiver]);
+                verbs.push(Verb::Link { from, to, link });
+            }
+        }
+        verbs
+    }
+
+    fn apply(&mut self, verbs: &[Verb]) {
+        self.driver.apply(verbs);
+    }
+
+    fn set_role(&mut self, nodes: &[NodeId], role: Role) {
+        self.views.set_role(nodes, role, self.driver.now());
+    }
+
+    fn plan(&mut self, at: Duration, planned: Planned) {
+        self.agenda.entry(at).or_default().push(planned);
+    }
+
+    /// Draws the profile's next stall.
+    fn plan_stall(&mut self) {
+        let drawn = self.profile.next_stall(self.all.len(), &mut self.stall_rng);
+        self.next_stall = drawn.map(|(wait, length)| (self.driver.now() + wait, length));
+    }
+
+    fn carry_out(&mut self, planned: Planned) {
+        let now = self.driver.now();
+        match planned {
+            Planned::Verbs(verbs) => self.apply(&verbs),
+            Planned::Stall(node, length) if self.views.can_stall(node) => {
+                self.views.set_stalled(node, true, now);
+                self.apply(&[Verb::Stall(node)]);
+                self.plan(now + length, Planned::Resume(node));
+            }
+            // The scenario has already done something else to this node.
+            Planned::Stall(..) => {}
+            Planned::Resume(node) => {
+                self.views.set_stalled(node, false, now);
+                self.apply(&[Verb::Resume(node)]);
+            }
+        }
+    }
+
+    /// Handles the next report or planned action. Returns false if there is none before `until`.
+    fn step(&mut self, until: Duration) -> bool {
+        let planned = self.agenda.keys().next().copied();
+        let stall = self.next_stall.map(|(at, _)| at);
+        let next = planned
+            .into_iter()
+            .chain(stall)
+            .min()
+            .filter(|at| *at <= until);
+        if let Some(report) = self.driver.next_report(next.unwrap_or(until)) {
+            self.views.record(report);
+        } else if next.is_none() {
+            return false;
+        } else if let Some((_, length)) = self.next_stall.filter(|_| next == stall) {
+            let node = *self.stall_rng.pick(&self.all);
+            self.carry_out(Planned::Stall(node, length));
+            self.plan_stall();
+        } else if let Some((_, due)) = self.agenda.pop_first() {
+            for planned in due {
+                self.carry_out(planned);
+            }
+        }
+        true
+    }
+
+    fn pass(&mut self, time: Duration) {
+        let until = self.driver.now() + time;
+        while self.step(until) {}
+    }
+
+    /// Waits until the healthy nodes agree, and returns the time at which they did.
+    fn until_agreed(&mut self) -> Option<Duration> {
+        let until = self.driver.now() + self.limit;
+        while self.views.agreed_since().is_none() && self.step(until) {}
+        self.views.agreed_since()
+    }
+
+    /// Waits until the healthy nodes agree and no host stands still.
+    fn until_settled(&mut self) -> Option<()> {
+        let until = self.driver.now() + self.limit;
+        while self.views.agreed_since().is_none() || self.views.has_stall() {
+            self.step(until).then_some(())?;
+        }
+        Some(())
+    }
+
+    fn begin_period(&mut self) {
+        self.bytes_before = self.driver.bytes_sent();
+        self.views.begin_period(self.driver.now());
+    }
+
+    fn period(&self) -> Period {
+        let bytes = self.driver.bytes_sent() - self.bytes_before;
+        self.views.period(self.driver.now(), bytes)
+    }
+}

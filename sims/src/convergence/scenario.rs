@@ -1,0 +1,128 @@
+//! The scenarios of the benchmark.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// How long a [lasting](Scenario::is_lasting) fault is observed.
+pub const LASTING: Duration = Duration::from_mins(2);
+
+/// A change to which a cluster has to adapt. [`Scenario::description`] says what happens in each.
+///
+/// `Crashes`, `FlappingLink` and `LossyNode` follow Suresh and others, "Stable and Consistent Membership at Scale with Rapid" (2018).
+/// `Star`, `IsolatedAndStar` and `Chained` are the quorum-loss, constrained-election and chained scenarios of Ng and others,
+/// "Omni-Paxos: Breaking the Barriers of Partial Connectivity" (2023).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[expect(missing_docs, reason = "`description` has a sentence for each")]
+pub enum Scenario {
+    ColdStart,
+    Join,
+    Leave,
+    Kill,
+    Cut,
+    Heal,
+    RollingRestart,
+    Crashes,
+    FlappingLink,
+    LossyNode,
+    Star,
+    IsolatedAndStar,
+    Chained,
+    Pauses,
+}
+
+impl Scenario {
+    /// All scenarios; the lasting faults come last.
+    pub const ALL: [Self; 14] = [
+        Self::ColdStart,
+        Self::Join,
+        Self::Leave,
+        Self::Kill,
+        Self::Cut,
+        Self::Heal,
+        Self::RollingRestart,
+        Self::Crashes,
+        Self::FlappingLink,
+        Self::LossyNode,
+        Self::Star,
+        Self::IsolatedAndStar,
+        Self::Chained,
+        Self::Pauses,
+    ];
+
+    /// Returns the name on command lines.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::ColdStart => "cold-start",
+            Self::Join => "join",
+            Self::Leave => "leave",
+            Self::Kill => "kill",
+            Self::Cut => "cut",
+            Self::Heal => "heal",
+            Self::RollingRestart => "rolling-restart",
+            Self::Crashes => "crashes",
+            Self::FlappingLink => "flapping-link",
+            Self::LossyNode => "lossy-node",
+            Self::Star => "star",
+            Self::IsolatedAndStar => "isolated-and-star",
+            Self::Chained => "chained",
+            Self::Pauses => "pauses",
+        }
+    }
+
+    /// Says what happens, as a clause that can follow "when".
+    #[must_use]
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::ColdStart => "all nodes start within 0.1 s",
+            Self::Join => "a node starts and joins the others",
+            Self::Leave => "a node is stopped in order",
+            Self::Kill => "a node's process is killed",
+            Self::Cut => "a node is cut off or loses power",
+            Self::Heal => "a node that was cut off is reachable again",
+            Self::RollingRestart => "all nodes, or 16 at most, restart in turn",
+            Self::Crashes => "a quarter of the nodes, at least two, lose power at once",
+            Self::FlappingLink => "one node receives nothing for 20 s of every 40 s",
+            Self::LossyNode => "one node loses 80 % of the packets that it sends",
+            Self::Star => "all links fail except those of one node",
+            Self::IsolatedAndStar => "one node is cut off, and the others only reach one hub",
+            Self::Chained => "two nodes lose the link between them",
+            Self::Pauses => "hosts stand still for 0.25, 0.5, 1, 2, 4 and 8 s",
+        }
+    }
+
+    /// Returns true if the fault goes on for [`LASTING`] and has no single right outcome. Such a scenario measures the total time
+    /// without a common view, not the time until the first one.
+    #[must_use]
+    pub fn is_lasting(self) -> bool {
+        self >= Self::FlappingLink
+    }
+
+    /// Returns the smallest cluster in which the scenario makes sense.
+    #[must_use]
+    pub fn nodes_min(self) -> usize {
+        match self {
+            Self::Crashes | Self::Star | Self::IsolatedAndStar | Self::Chained => 3,
+            _ => 2,
+        }
+    }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.as_str())
+    }
+}
+
+impl FromStr for Scenario {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL.into_iter().find(|it| it.as_str() == text);
+        found.ok_or_else(|| format!("must be one of {}", Self::ALL.map(Self::as_str).join(", ")))
+    }
+}

@@ -1,0 +1,274 @@
+//! Simulated clusters of ringwright or of the model of corosync, as subjects of the benchmark.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt::Write;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use ringwright_node::{Event, Instant, NodeId, ring};
+
+use super::{Change, Driver, Measurement, Report, Trial, Waits};
+use crate::history::RecordKind;
+use crate::implementation::Implementation;
+use crate::script::{Store, Verb};
+use crate::settings::Settings;
+use crate::setup::{Setup, SetupError};
+use crate::start::normal_boot;
+use crate::step::Step;
+use crate::world::World;
+
+/// The longest step of the world. It skips idle time only in longer steps, which would hide traffic and stop the nodes' clocks.
+const STEP_MAX: Duration = Duration::from_secs(1);
+
+/// The time that a daemon's process needs outside the protocol. Source: both daemons on the testbed.
+#[derive(Clone, Copy, Debug)]
+struct ProcessTimes {
+    /// From the start until the node sends, beyond [`Implementation::startup_delay`].
+    start: Duration,
+    /// From SIGTERM until the node announces that it leaves.
+    leave: Duration,
+    /// From that announcement until the process has ended, and can be started again.
+    exit: Duration,
+}
+
+impl ProcessTimes {
+    fn of(implementation: Implementation) -> Self {
+        let [start, leave, exit] = match implementation {
+            Implementation::Ringwright => [30, 1, 10],
+            _ => [0, 250, 800],
+        }
+        .map(Duration::from_millis);
+        Self { start, leave, exit }
+    }
+}
+
+/// Returns a corosync.conf for `nodes` nodes with corosync 3.1's defaults: one link of knet, a token of 3 s, and votequorum.
+/// Node 1 has the address `first`, and the others follow.
+#[must_use]
+pub fn default_conf(nodes: u32, first: Ipv4Addr) -> String {
+    let mut conf = String::from(
+        "totem {\n version: 2\n cluster_name: bench\n}\nquorum {\n provider: corosync_votequorum\n}\nnodelist {\n",
+    );
+    for node in 1..=nodes {
+        let address = Ipv4Addr::from(u32::from(first) + node - 1);
+        let _ = writeln!(
+            conf,
+            " node {{\n  ring0_addr: {address}\n  nodeid: {node}\n  name: n{node}\n }}"
+        );
+    }
+    conf + "}\n"
+}
+
+/// The reason why a corosync.conf can't be measured.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TotemError {
+    /// The file describes no machines.
+    #[error(transparent)]
+    Setup(#[from] SetupError),
+    /// The daemon of this node refuses the file.
+    #[error("{} would not start on node {node} with this file", implementation.name())]
+    Refused {
+        /// The daemon.
+        implementation: Implementation,
+        /// The first node on which it doesn't start.
+        node: NodeId,
+    },
+}
+
+/// A cluster in which all machines have the same corosync.conf and the same daemon.
+#[derive(Clone, Debug)]
+pub struct Totem {
+    /// The machines and their timers; each trial replaces the seed.
+    settings: Settings,
+    /// The daemon of all machines.
+    implementation: Implementation,
+}
+
+impl Totem {
+    /// Creates the cluster that a corosync.conf describes.
+    ///
+    /// # Errors
+    /// Fails if the file has no usable nodelist, or if the daemon would not start with it.
+    pub fn new(conf: &str, implementation: Implementation) -> Result<Self, TotemError> {
+        let setup = Setup::from_conf(conf, implementation, &BTreeMap::new())?;
+        let mut machines = setup.machines.iter();
+        if let Some((&node, _)) = machines.find(|(_, it)| normal_boot(it).is_none()) {
+            return Err(TotemError::Refused {
+                implementation,
+                node,
+            });
+        }
+        Ok(Self {
+            settings: Settings::from_setup(setup, 0),
+            implementation,
+        })
+    }
+
+    /// Returns `conf` with one key of the section `totem` set. As in corosync, a later section overrides an earlier one.
+    #[must_use]
+    pub fn with_key(conf: &str, key: &str, value: impl std::fmt::Display) -> String {
+        format!("{conf}\ntotem {{\n {key}: {value}\n}}\n")
+    }
+
+    /// Returns the machines and the timers that the file gives.
+    #[must_use]
+    pub fn settings(&self) -> &Settings {
+        &self.settings
+    }
+
+    /// Returns how long a trial should wait for this cluster.
+    #[must_use]
+    pub fn waits(&self) -> Waits {
+        let (timing, usual) = (&self.settings.timing, Waits::default());
+        Waits {
+            // knet pings a lost host four times in a token timeout.
+            reconnect: usual.reconnect.max(timing.token() / 4),
+            limit: usual.limit + 3 * (timing.token() + timing.consensus()),
+            ..usual
+        }
+    }
+
+    /// Returns a simulation of the cluster in which no node has started yet.
+    #[must_use]
+    pub fn simulation(&self, seed: u64) -> impl Driver + use<> {
+        let settings = Settings {
+            seed,
+            ..self.settings.clone()
+        };
+        Simulation {
+            world: Step::new(&settings),
+            nodes: settings.ids(),
+            times: ProcessTimes::of(self.implementation),
+            delayed: BTreeMap::new(),
+            restarting: BTreeSet::new(),
+            in_ring: BTreeSet::new(),
+            records_seen: 0,
+            reports: VecDeque::new(),
+        }
+    }
+
+    /// Runs a trial in virtual time.
+    #[must_use]
+    pub fn measure(&self, trial: &Trial) -> Measurement {
+        trial.run(&mut self.simulation(trial.seed), self.waits())
+    }
+}
+
+/// A running [`Totem`] cluster.
+#[derive(Debug)]
+struct Simulation {
+    /// The machines and the network.
+    world: Step,
+    /// The ids of all nodes.
+    nodes: Vec<NodeId>,
+    /// How long the daemon takes to start and to stop.
+    times: ProcessTimes,
+    /// The verbs that wait for a process to start or to stop, by their time and node.
+    delayed: BTreeMap<(Duration, NodeId), Verb>,
+    /// The nodes that start again once they have left.
+    restarting: BTreeSet<NodeId>,
+    /// The nodes that have installed a ring, and haven't given it up yet.
+    in_ring: BTreeSet<NodeId>,
+    /// The number of the history's records that have been turned into reports.
+    records_seen: usize,
+    /// The reports that the trial hasn't taken yet.
+    reports: VecDeque<Report>,
+}
+
+impl Simulation {
+    fn delay(&mut self, time: Duration, node: NodeId, verb: Verb) {
+        self.delayed.insert((self.now() + time, node), verb);
+    }
+
+    /// Turns the history's new records into reports.
+    fn read_history(&mut self) {
+        while let Some(record) = self.world.history().records.get(self.records_seen) {
+            self.records_seen += 1;
+            let (at, node) = (record.at.since(Instant::ZERO), record.life.node);
+            let change = match &record.kind {
+                RecordKind::Event(Event::Regular(ring)) => {
+                    self.in_ring.insert(node);
+                    Change::View {
+                        members: ring.members.clone(),
+                        ring: Some((ring.ring_id.rep, ring.ring_id.seq)),
+                    }
+                }
+                RecordKind::Event(Event::Ring(ring::Event::Gather(_)))
+                    if self.in_ring.remove(&node) =>
+                {
+                    let since = self.token_lost_since(node).unwrap_or(at);
+                    Change::RingLost { since }
+                }
+                RecordKind::Event(Event::Quorum { quorate, .. }) => Change::Quorum(*quorate),
+                RecordKind::Left if self.restarting.remove(&node) => {
+                    let store = Store::Kept;
+                    self.delay(
+                        self.times.exit + self.times.start,
+                        node,
+                        Verb::Start { node, store },
+                    );
+                    continue;
+                }
+                _ => continue,
+            };
+            self.reports.push_back(Report { at, node, change });
+        }
+    }
+
+    /// Returns the time of a node's last token, if the next one is overdue. An idle ring lets its token rest, so a shorter gap
+    /// doesn't show that the ring had stopped.
+    fn token_lost_since(&self, node: NodeId) -> Option<Duration> {
+        let ring = self.world.node(node)?.engine().ring();
+        let last = ring.visits()?.accepted.since(Instant::ZERO);
+        let usual = ring.timing().rest() * 3 / 2 + ring.conditions().delay;
+        (self.now().saturating_sub(last) > usual).then_some(last)
+    }
+}
+
+impl Driver for Simulation {
+    fn nodes(&self) -> Vec<NodeId> {
+        self.nodes.clone()
+    }
+
+    fn now(&self) -> Duration {
+        self.world.now().since(Instant::ZERO)
+    }
+
+    fn apply(&mut self, verbs: &[Verb]) {
+        for verb in verbs {
+            match *verb {
+                Verb::Start { node, .. } => self.delay(self.times.start, node, verb.clone()),
+                Verb::Leave(node) => self.delay(self.times.leave, node, verb.clone()),
+                Verb::Restart(node) => {
+                    self.restarting.insert(node);
+                    self.delay(self.times.leave, node, Verb::Leave(node));
+                }
+                _ => self.world.apply(verb),
+            }
+        }
+    }
+
+    fn next_report(&mut self, until: Duration) -> Option<Report> {
+        loop {
+            self.read_history();
+            if let Some(report) = self.reports.pop_front() {
+                return Some(report);
+            }
+            let due = self.delayed.keys().next().map(|(at, _)| *at);
+            let limit = until.min(self.now() + STEP_MAX).min(due.unwrap_or(until));
+            if self.world.step(Instant::ZERO + limit) {
+                continue;
+            }
+            if due == Some(limit) {
+                let (_, verb) = self.delayed.pop_first()?;
+                self.world.apply(&verb);
+            } else if limit == until {
+                return None;
+            }
+        }
+    }
+
+    fn bytes_sent(&self) -> u64 {
+        self.world.bytes_sent()
+    }
+}

@@ -1,0 +1,67 @@
+//! What a measurement needs from this machine before it creates hosts, and when it is interrupted.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use nix::unistd::geteuid;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::programs::is_installed;
+
+/// The kernel's limit for the neighbours of all namespaces together.
+const NEIGHBOURS_MAX: &str = "/proc/sys/net/ipv4/neigh/default/gc_thresh3";
+
+/// Checks that this machine can run hosts that know this many `neighbours` in total.
+///
+/// # Errors
+/// Returns a message for the user that says what is missing.
+pub fn check_machine(neighbours: usize) -> Result<(), String> {
+    if !geteuid().is_root() {
+        return Err("creating network namespaces requires root".into());
+    }
+    if let Some(missing) = ["ip", "unshare", "nsenter"]
+        .into_iter()
+        .find(|it| !is_installed(it))
+    {
+        return Err(format!(
+            "`{missing}` is missing: install iproute2 and util-linux"
+        ));
+    }
+    let limit = std::fs::read_to_string(NEIGHBOURS_MAX).ok();
+    if limit
+        .and_then(|it| it.trim().parse().ok())
+        .is_some_and(|it: usize| it < neighbours)
+    {
+        let wanted = 2 * neighbours;
+        return Err(format!(
+            "the hosts need more neighbours than the kernel keeps: write {wanted} to {NEIGHBOURS_MAX}"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns a flag that Ctrl-C, `kill` and the loss of the terminal set, so that the hosts can be removed before the program exits.
+pub fn stop_on_interrupt() -> &'static AtomicBool {
+    static STOP: AtomicBool = AtomicBool::new(false);
+    std::thread::spawn(|| {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build();
+        // Without a runtime, Ctrl-C terminates the program as usual.
+        if let Ok(runtime) = runtime {
+            STOP.store(runtime.block_on(interruption()).is_ok(), Ordering::Relaxed);
+        }
+    });
+    &STOP
+}
+
+async fn interruption() -> std::io::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::select! {
+        _ = interrupt.recv() => {}
+        _ = terminate.recv() => {}
+        _ = hangup.recv() => {}
+    }
+    Ok(())
+}
