@@ -101,6 +101,8 @@ struct RealCluster<'a> {
     processes: BTreeMap<NodeId, Child>,
     /// The packets per thousand that the switch drops from one node to another, where it drops any.
     losses: BTreeMap<(NodeId, NodeId), u32>,
+    /// The nodes whose hosts stand still.
+    stalled: BTreeSet<NodeId>,
     /// The zero of the cluster's clock. It moves on while the cluster waits for its turn, so that the clock stands still.
     origin: Instant,
     /// The cluster's turn, if it has it, and when that turn ends.
@@ -124,6 +126,7 @@ impl<'a> RealCluster<'a> {
             nodes,
             processes: BTreeMap::new(),
             losses: BTreeMap::new(),
+            stalled: BTreeSet::new(),
             origin: Instant::now(),
             turn: Some((wait_for_turn(), Instant::now())),
             sender,
@@ -192,25 +195,18 @@ impl<'a> RealCluster<'a> {
         kill(Pid::from_raw(id.expect("the node was started")), signal).expect("our own child");
     }
 
-    /// Stops or continues a process. Meanwhile its host answers no pings, like a whole machine that stands still.
-    fn set_stalled(&self, node: NodeId, is_stalled: bool) {
-        let write = || {
-            std::fs::write(
-                "/proc/sys/net/ipv4/icmp_echo_ignore_all",
-                u8::from(is_stalled).to_string(),
-            )
-        };
-        self.hosts
-            .within(node.0 as usize, write)
-            .expect("root can set it");
-        self.signal(
-            node,
-            if is_stalled {
-                Signal::SIGSTOP
-            } else {
-                Signal::SIGCONT
-            },
-        );
+    /// Stops or continues a process. Meanwhile the switch drops pings and TCP to its host, whose kernel would otherwise show that
+    /// the machine still runs. Datagrams wait in the socket.
+    fn set_stalled(&mut self, node: NodeId, is_stalled: bool) {
+        if is_stalled {
+            self.stalled.insert(node);
+            self.drop_packets();
+            self.signal(node, Signal::SIGSTOP);
+        } else {
+            self.stalled.remove(&node);
+            self.signal(node, Signal::SIGCONT);
+            self.drop_packets();
+        }
     }
 
     /// Replaces the rules of the switch in one transaction, so that all links change at the same moment.
@@ -229,6 +225,13 @@ impl<'a> RealCluster<'a> {
                 links.join(", ")
             );
             let _ = write!(rules, " numgen random mod 1000 <= {} drop", loss - 1);
+        }
+        for &node in &self.stalled {
+            let _ = write!(
+                rules,
+                "; add rule bridge faults links ip daddr {} ip protocol != udp drop",
+                ip(node)
+            );
         }
         let output = self.hosts.exec(HUB, &["nft", &rules]);
         assert!(
