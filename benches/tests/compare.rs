@@ -67,6 +67,24 @@ fn the_libraries_come_back_after_restarts_and_cuts() {
     }
 }
 
+/// foca stops looking for members once it has lost them all, so the harness has to announce the node again.
+#[test]
+fn foca_recovers_after_all_nodes_have_lost_each_other() {
+    let foca = protocols()
+        .into_iter()
+        .find(|it| it.name() == "foca")
+        .unwrap();
+    for seed in 0..5 {
+        let trial = Trial {
+            scenario: Scenario::Leave,
+            profile: Profile::LOSSY,
+            idle_seconds: 3600,
+            seed,
+        };
+        assert!(foca.simulate(2, &trial).was_applied(), "{seed}");
+    }
+}
+
 #[test]
 fn the_report_says_where_gossip_wins() {
     let dir = tempfile::tempdir().unwrap();
@@ -90,6 +108,8 @@ fn merged_shards_equal_the_whole() {
     assert!(run(&format!("{plan} --shard 1/2 --out one")).contains("shard 2/2 is missing"));
     run(&format!("{plan} --shard 2/2 --out two"));
     assert!(!run("merge one/results.json two/results.json --out merged").contains("is missing"));
+    run(&format!("{plan} --shard 2/2 --network lossy --out other"));
+    assert!(run("merge one other --out mixed").contains("is missing, and 1 more"));
     let [whole, one] = ["whole", "one"].map(|it| runs(&dir.path().join(it)).len());
     assert_eq!(one, whole.div_ceil(2));
     let report =

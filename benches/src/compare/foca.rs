@@ -17,13 +17,16 @@ use super::protocol::Protocol;
 /// The default time between two attempts of a new node to join.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The default time between two attempts of a node that has lost all members. It is foca's own period for announcements.
+const REANNOUNCE_INTERVAL: Duration = Duration::from_secs(30);
+
 pub(super) fn protocol() -> Protocol {
     let down = config(3).periodic_announce_to_down_members;
     let waits = Waits {
         reconnect: down.expect("`new_lan` looks for lost members").frequency,
         ..Waits::default()
     };
-    let about = "foca 2 (SWIM) with `Config::new_lan`: a probe each second, and at least 4 s of suspicion. A new node announces itself to all others";
+    let about = "foca 2 (SWIM) with `Config::new_lan`: a probe each second, and at least 4 s of suspicion. A new node announces itself to all others, and so does a node that is alone, every 30 s";
     Protocol::library(
         "foca",
         about,
@@ -73,8 +76,10 @@ struct Node {
     runtime: AccumulatingRuntime<Identity>,
     /// The timers that foca has asked for, by their deadline.
     timers: BTreeMap<Duration, Vec<Timer<Identity>>>,
-    /// The time of the next attempt to join; `None` once the node has met a member.
+    /// The time of the next attempt to join; `None` while the node knows other members.
     next_announce: Option<Duration>,
+    /// The time between two such attempts.
+    announce_interval: Duration,
     /// How the node was started.
     start: Start,
 }
@@ -110,13 +115,14 @@ impl Node {
             runtime: AccumulatingRuntime::new(),
             timers: BTreeMap::new(),
             next_announce: Some(Duration::ZERO),
+            announce_interval: start.scaled(ANNOUNCE_INTERVAL),
             start: *start,
         }
     }
 
     fn on_timeout(&mut self, now: Duration, out: &mut Outbox) {
         if self.next_announce.is_some_and(|at| at <= now) {
-            self.next_announce = Some(now + self.start.scaled(ANNOUNCE_INTERVAL));
+            self.next_announce = Some(now + self.announce_interval);
             out.set_view([self.start.me]);
             for peer in self.start.peers() {
                 // foca accepts an announcement for any generation at its address.
@@ -158,7 +164,14 @@ impl Member for Node {
         if std::iter::from_fn(|| self.runtime.to_notify()).count() > 0 {
             let others = self.foca.iter_members().map(|it| node_at(it.id().address));
             out.set_view(others.chain([self.start.me]));
-            self.next_announce.take_if(|_| self.foca.num_members() > 0);
+            if self.foca.num_members() > 0 {
+                (self.next_announce, self.announce_interval) =
+                    (None, self.start.scaled(REANNOUNCE_INTERVAL));
+            } else {
+                // foca stops its timers once it has lost all members. If every node did, nobody would ever look for the others.
+                self.next_announce
+                    .get_or_insert(now + self.announce_interval);
+            }
         }
         if let Some(at) = self
             .timers

@@ -48,7 +48,15 @@ pub struct Outbox {
 
 impl Outbox {
     /// Sends a datagram, which may be lost.
+    ///
+    /// # Panics
+    /// Panics if it is longer than the 65,507 bytes that UDP carries.
     pub fn send(&mut self, to: NodeId, bytes: &[u8]) {
+        assert!(
+            bytes.len() <= 65_507,
+            "UDP can't carry {} bytes",
+            bytes.len()
+        );
         self.datagrams.push((to, Bytes::copy_from_slice(bytes)));
     }
 

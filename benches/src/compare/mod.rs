@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use ringwright_sims::Digest;
 use ringwright_term::{Failure, Outcome, unusable};
 use ringwright_trace::bench::parallel;
 use ringwright_trace::bench::shard::{Part, Shard};
@@ -75,7 +76,7 @@ struct CommandLine {
 enum Command {
     /// Join the results of shards or of several runs; of two equal runs, the later file's counts
     Merge {
-        /// The results.json of each
+        /// The results.json of each, or its directory
         #[arg(required = true, value_name = "FILE")]
         files: Vec<PathBuf>,
     },
@@ -110,6 +111,8 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
         it.resolve(|name| std::env::var(name).ok())
     })?;
     let mut jobs = line.plan.jobs(&chosen)?;
+    let mut digest = Digest::default();
+    digest.bytes(&serde_json::to_vec(&jobs)?);
     // Neighbouring jobs cost about the same, so dealing them out in turn balances the shards.
     let mut turn = (1..=part.of).cycle();
     jobs.retain(|_| turn.next() == Some(part.index));
@@ -147,12 +150,17 @@ fn measure(line: &CommandLine, all: &[Protocol]) -> Result<Results, Failure> {
                 .ok_or_else(|| Failure::with_status(130, "interrupted; nothing was written"))?,
         );
     }
-    Ok(Results::new(&chosen, part, runs))
+    Ok(Results::new(&chosen, (part, digest.0), runs))
 }
 
 fn merge(files: &[PathBuf]) -> Result<Results, Failure> {
     let mut merged = Results::default();
     for file in files {
+        let file = if file.is_dir() {
+            file.join("results.json")
+        } else {
+            file.clone()
+        };
         let name = file.display().to_string();
         let text = fs::read_to_string(file).map_err(|error| unusable(&name, error))?;
         let read = serde_json::from_str(&text);

@@ -60,11 +60,11 @@ pub(super) struct Plan {
     /// The numbers of nodes in `sizes` and `real`; rings end at 384 [default: 3,8,16,32; for `real` 3,8,16]
     #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(2..=4096))]
     sizes: Vec<u32>,
-    /// Runs of each scenario; `sizes` takes half as many, and above 8 nodes still fewer [default: 20; for `real` 3]
+    /// Runs of each scenario; `sizes` takes a quarter as many, and above 8 nodes still fewer [default: 20; for `real` 3]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Simulated hours for each point of the trade-off; a sixth of it where hosts never stall
-    #[arg(long, default_value = "1", value_parser = hours)]
+    /// Simulated hours for each point of the trade-off; a sixth of it without stalls. Rounded up to ten minutes
+    #[arg(long, default_value = "0.6", value_parser = hours)]
     hours: f64,
     #[command(flatten)]
     network: NetworkOptions,
@@ -91,6 +91,8 @@ impl Job {
         let mut waits = protocol.waits(self.nodes, self.scale);
         if self.study >= Study::Real {
             waits.warm_up = REAL_WARM_UP;
+            // Quorum isn't read from the logs of real processes.
+            waits.quorum = Duration::ZERO;
         }
         waits
     }
@@ -176,23 +178,19 @@ impl Plan {
         }
         if jobs.is_empty() {
             return Err(Failure::new(
-                "nothing to measure: these scenarios need more nodes, or these rings fewer",
+                "nothing to measure: crashes and partial partitions need 3 nodes, and a ring has at most 384",
             ));
         }
         let mut jobs: Vec<_> = jobs.into_iter().collect();
-        // Real clusters of all sizes are mixed instead, so that the large ones don't all compete for the cores at once.
+        // The sort is stable, so the seeds of one protocol stay together, and shards get equal shares of them. Real clusters of all
+        // sizes are mixed, so that the large ones don't all compete for the cores at once.
         jobs.sort_by_key(|job| {
-            let size = if job.study == Study::Real {
-                0
+            let (size, seed) = if job.study == Study::Real {
+                (0, job.trial.seed)
             } else {
-                job.nodes
+                (job.nodes, 0)
             };
-            std::cmp::Reverse((
-                size,
-                job.trial.idle_seconds,
-                job.trial.scenario,
-                job.trial.seed,
-            ))
+            std::cmp::Reverse((size, job.trial.idle_seconds, job.trial.scenario, seed))
         });
         Ok(jobs)
     }
@@ -234,7 +232,7 @@ impl Plan {
             Study::Scenarios => (&Scenario::ALL, usual),
             Study::Sizes => (
                 &AT_EVERY_SIZE,
-                (usual * 32 / u64::from(nodes.max(8)).pow(2)).max(1),
+                (usual * 16 / u64::from(nodes.max(8)).pow(2)).max(1),
             ),
             Study::Real => (&Scenario::ALL, self.seeds.unwrap_or(3)),
             Study::RealSimulated => (&Scenario::ALL, CHECK_SEEDS),
@@ -305,14 +303,14 @@ impl Described {
 pub(super) struct Results {
     /// The protocols, in the order of the tables.
     pub(super) protocols: Vec<Described>,
-    /// The shards that the runs are from.
-    shards: Vec<Part>,
+    /// The shards that the runs are from, each with a digest of all jobs of the run that it is a part of.
+    shards: Vec<(Part, u64)>,
     /// The runs.
     pub(super) runs: Vec<Run>,
 }
 
 impl Results {
-    pub(super) fn new(protocols: &[&Protocol], shard: Part, runs: Vec<Run>) -> Self {
+    pub(super) fn new(protocols: &[&Protocol], shard: (Part, u64), runs: Vec<Run>) -> Self {
         let describe = |it: &&Protocol| Described {
             name: it.name().into(),
             about: it.about.clone(),
@@ -343,12 +341,19 @@ impl Results {
             .collect();
     }
 
-    /// Returns the first shard that is missing, if the results are only a part of a run.
-    pub(super) fn missing_shard(&self) -> Option<Part> {
-        let mut expected = self
+    /// Returns the shards that are missing. A shard of a run with other options doesn't fill a gap.
+    pub(super) fn missing_shards(&self) -> Vec<Part> {
+        let runs: BTreeSet<_> = self
             .shards
             .iter()
-            .flat_map(|it| (1..=it.of).map(|index| Part { index, of: it.of }));
-        expected.find(|part| !self.shards.contains(part))
+            .map(|(part, digest)| (part.of, *digest))
+            .collect();
+        let expected = runs
+            .into_iter()
+            .flat_map(|(of, digest)| (1..=of).map(move |index| (Part { index, of }, digest)));
+        expected
+            .filter(|shard| !self.shards.contains(shard))
+            .map(|(part, _)| part)
+            .collect()
     }
 }

@@ -55,7 +55,8 @@ pub struct Protocol {
 
 impl Protocol {
     /// Describes a library. `name` is a short word for options and tables, `about` says in a line what the library is and which timers
-    /// it has, and `new` creates a node each time that one starts.
+    /// it has, and `new` creates a node each time that one starts. It is a plain function, so
+    /// each setting of a library needs a protocol of its own.
     ///
     /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fifth
     /// to twice their defaults.
@@ -170,6 +171,7 @@ impl Protocol {
                 warm_up: waits.warm_up * scale / 100,
                 reconnect: waits.reconnect * scale / 100,
                 limit: waits.limit * scale.max(100) / 100,
+                ..waits
             },
         }
     }

@@ -13,15 +13,18 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_ringwright-lab");
 
 /// The corosync.conf of the report that this project began with.
 const REPORT: &str = include_str!("../../../sims/src/scenario/conf/report.conf");
-/// Options that keep a run short.
-const SHORT: &str = "--seeds 2 --hours 0.1";
 
 /// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit status, the output, the errors and
 /// the directory.
 fn convergence(conf: &str, args: &str) -> (i32, String, String, tempfile::TempDir) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("my.conf"), conf).expect("a writable directory");
-    let args = format!("convergence {SHORT} {args}");
+    let seeds = if args.contains("--seeds") {
+        ""
+    } else {
+        " --seeds 2"
+    };
+    let args = format!("convergence --hours 0.1{seeds} {args}");
     let args: Vec<&str> = args.split(' ').collect();
     let (status, out, err) = run(PROGRAM, "bench", dir.path(), &args, b"");
     assert!(out.lines().all(|line| line.chars().count() <= 100), "{out}");
@@ -41,8 +44,8 @@ fn the_reports_file_is_answered_in_words_and_tables() {
     let text = unwrapped(&out);
     for said in [
         "With my.conf and 3 nodes, ringwright detects failures fast. Under Pacemaker",
-        "When a node's process is killed, there is no ring for",
-        "there is no quorum for as long as the fault lasts",
+        "When a node's process is killed, the time without a ring is",
+        "the time without quorum is unlimited in 2 of 2 runs",
         "no healthy node was excluded",
         "over udpu, with a token timeout of 3.65 s",
     ] {
@@ -73,6 +76,31 @@ fn a_file_with_timers_is_not_measured_as_fast() {
         "{out}"
     );
     assert!(text.contains("a token timeout of 5.65 s"), "{out}");
+}
+
+#[test]
+fn what_a_median_would_hide_is_said() {
+    let plain = REPORT.replace("two_node: 1", "");
+    for (conf, args, said) in [
+        (
+            plain.replace("nodeid: 1", "nodeid: 1\n quorum_votes: 5"),
+            "--faults kill --seeds 12",
+            "the time without quorum is unlimited in",
+        ),
+        (
+            REPORT.replace("two_node: 1", "expected_votes: 9"),
+            "--faults kill --seeds 1",
+            "never had quorum",
+        ),
+        (
+            plain,
+            "--faults kill --seeds 1 --loss 100",
+            "broke the ring even before the fault",
+        ),
+    ] {
+        let (_, out, err, _) = convergence(&conf, &format!("--conf my.conf --token none {args}"));
+        assert!(unwrapped(&out).contains(said), "{out}{err}");
+    }
 }
 
 #[test]

@@ -46,6 +46,8 @@ struct Experiment<'a> {
     profile: Profile,
     /// The time limit for each agreement.
     limit: Duration,
+    /// How long a ring that has agreed may take to regain quorum.
+    quorum_wait: Duration,
     /// What the nodes have reported.
     views: Views,
     /// What will happen, by its time.
@@ -72,6 +74,7 @@ pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measu
         victims,
         profile: trial.profile,
         limit: waits.limit,
+        quorum_wait: waits.quorum,
         agenda: BTreeMap::new(),
         next_stall: None,
         stall_rng: Rng::new(rng.bits()),
@@ -104,6 +107,8 @@ impl Experiment<'_> {
             self.all.clone()
         });
         self.until_agreed()?;
+        // From here on, the views know who is excluded.
+        self.begin_period();
         if self.profile.loss_permille > 0 {
             self.set_all_links(None);
         }
@@ -154,6 +159,8 @@ impl Experiment<'_> {
         }
         let agreed = self.until_agreed()?;
         self.pass(AFTERMATH);
+        let until = self.driver.now() + self.quorum_wait;
+        while self.views.lacks_quorum() && self.step(until) {}
         Some(agreed.saturating_sub(from))
     }
 

@@ -80,15 +80,18 @@ pub struct Waits {
     pub reconnect: Duration,
     /// The time after which views that still differ count as never converging.
     pub limit: Duration,
+    /// The time after an agreement in which quorum may still return, as by a quorum device or `last_man_standing`.
+    pub quorum: Duration,
 }
 
 impl Default for Waits {
-    /// Returns 10 s to warm up, 10 s to reconnect, and a limit of five minutes.
+    /// Returns 10 s to warm up, 10 s to reconnect, a limit of five minutes, and no wait for quorum.
     fn default() -> Self {
         Self {
             warm_up: Duration::from_secs(10),
             reconnect: Duration::from_secs(10),
             limit: Duration::from_mins(5),
+            quorum: Duration::ZERO,
         }
     }
 }
@@ -124,6 +127,14 @@ pub struct Measurement {
     pub idle: Period,
     /// What happened from the fault on.
     pub fault: Period,
+}
+
+impl Measurement {
+    /// Returns false if the scenario was never applied, because the cluster didn't form or didn't stay whole on this network.
+    #[must_use]
+    pub fn was_applied(&self) -> bool {
+        self.fault.seconds > 0.0
+    }
 }
 
 /// What happened in one part of a trial.

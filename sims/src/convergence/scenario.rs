@@ -84,7 +84,7 @@ impl Scenario {
             Self::Kill => "a node's process is killed",
             Self::Cut => "a node is cut off or loses power",
             Self::Heal => "a node is reachable again after a short cut",
-            Self::RollingRestart => "all nodes, or 16 at most, restart in turn",
+            Self::RollingRestart => "the nodes restart in turn",
             Self::Crashes => "a quarter of the nodes, at least two, lose power at once",
             Self::FlappingLink => "one node receives nothing for 20 s of every 40 s",
             Self::LossyNode => "one node loses 80 % of the packets that it sends",

@@ -174,6 +174,35 @@ fn losing_the_majority_costs_quorum_for_good() {
 }
 
 #[test]
+fn a_rolling_restart_of_two_nodes_excludes_nobody() {
+    let measured = on_lan(
+        &conf(2),
+        Implementation::Ringwright,
+        Scenario::RollingRestart,
+    );
+    assert_eq!(measured.fault.exclusions, 0);
+}
+
+#[test]
+fn a_cluster_that_fell_apart_while_warming_up_has_exclusions() {
+    let profile = Profile {
+        loss_permille: 1000,
+        ..Profile::LAN
+    };
+    let measured = measure(
+        &conf(3),
+        Implementation::Ringwright,
+        Scenario::Kill,
+        profile,
+        10,
+    );
+    assert_eq!(
+        (measured.idle.exclusions, measured.was_applied()),
+        (3, false)
+    );
+}
+
+#[test]
 fn stalls_exclude_healthy_nodes_only_from_a_fast_ring() {
     let profile = Profile {
         stall_interval_s: 30,

@@ -124,6 +124,7 @@ impl Totem {
             // knet pings a lost host four times in a token timeout.
             reconnect: usual.reconnect.max(timing.token() / 4),
             limit: usual.limit + 3 * (timing.token() + timing.consensus()),
+            quorum: Duration::from_mins(1),
             ..usual
         }
     }

@@ -116,6 +116,12 @@ impl Views {
         self.judge_all(now);
     }
 
+    /// Returns true if the nodes have rings, and no healthy node reports quorum.
+    pub(super) fn lacks_quorum(&self) -> bool {
+        let mut healthy = self.nodes.values().filter(|node| node.is_healthy());
+        self.has_rings && healthy.all(|node| node.quorum.since().is_none())
+    }
+
     /// Returns since when all healthy nodes have had the same, correct view; `None` if they don't.
     pub(super) fn agreed_since(&self) -> Option<Duration> {
         self.agreement.since()
@@ -159,9 +165,11 @@ impl Views {
     /// others drop it, until all of them have it again.
     fn count_exclusions(&mut self, observer: NodeId, new: &[NodeId]) {
         let old = std::mem::take(&mut self.node(observer).members);
-        let healthy = self.nodes.values().filter(|it| it.is_healthy()).count();
-        let saw_most = 2 * self.healthy_among(&old) > healthy;
-        let sees_most = 2 * self.healthy_among(new) > healthy;
+        // A restarting node doesn't count, or the other node of a pair would seem to have lost the majority.
+        let is_healthy = |id: &&NodeId| self.nodes[*id].role == Role::Healthy;
+        let healthy = self.nodes.keys().filter(is_healthy).count();
+        let [saw_most, sees_most] =
+            [&old[..], new].map(|view| 2 * view.iter().filter(is_healthy).count() > healthy);
         for (&id, node) in &mut self.nodes {
             // A node without sight of the majority has been excluded itself; the nodes that it misses have not.
             let (had, has) = if id == observer {
@@ -227,11 +235,15 @@ impl Views {
             && self.nodes.iter().all(is_correct)
     }
 
-    /// Starts counting afresh.
+    /// Starts counting afresh. A node that is still excluded counts once, or a cluster that has fallen apart would look flawless.
     pub(super) fn begin_period(&mut self, now: Duration) {
         self.period_start = Some(now);
         self.seen.clear();
-        self.exclusions = 0;
+        let excluded = self
+            .nodes
+            .values()
+            .filter(|node| !node.dropped_by.is_empty());
+        self.exclusions = u32::try_from(excluded.count()).unwrap_or(u32::MAX);
     }
 
     /// Returns what has happened since [`Views::begin_period`], in which the nodes have sent these `bytes`.
@@ -241,7 +253,7 @@ impl Views {
         let outage = || Outage {
             without_ring: uncovered(healthy().map(|it| &it.ring), from, now).as_secs_f64(),
             without_quorum: uncovered(healthy().map(|it| &it.quorum), from, now).as_secs_f64(),
-            ends_without_quorum: healthy().all(|it| it.quorum.since().is_none()),
+            ends_without_quorum: self.lacks_quorum(),
         };
         Period {
             seconds: now.saturating_sub(from).as_secs_f64(),

@@ -11,9 +11,16 @@ use runs::Runs;
 
 pub(super) fn build(results: &Results) -> Document {
     let mut document = Document::default();
-    if let Some(missing) = results.missing_shard() {
-        let (index, of) = (missing.index, missing.of);
-        document.text(format!("These results are incomplete: shard {index}/{of} is missing. `merge` joins the results.json of all shards."));
+    if let [first, more @ ..] = &results.missing_shards()[..] {
+        let more = if more.is_empty() {
+            String::new()
+        } else {
+            format!(", and {} more", more.len())
+        };
+        document.text(format!(
+            "These results are incomplete: shard {}/{} is missing{more}. `merge` joins the shards of runs with the same options.",
+            first.index, first.of
+        ));
     }
     let all = Runs::new(results);
     let study = |study: Study| all.filter(|job| job.study == study);

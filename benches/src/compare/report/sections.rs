@@ -44,7 +44,15 @@ pub(super) fn scenarios(
         ],
     );
     for (scenario, runs) in runs.split(|job| job.trial.scenario) {
-        legend.row(vec![scenario.to_string(), scenario.description().into()]);
+        let lasting = if scenario.is_lasting() {
+            " (lasting)"
+        } else {
+            ""
+        };
+        legend.row(vec![
+            scenario.to_string(),
+            format!("{}{lasting}", scenario.description()),
+        ]);
         for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
             let mut row = vec![first(index, &scenario), protocol.name.clone()];
             row.extend(summary.time_cells());
@@ -63,11 +71,11 @@ pub(super) fn scenarios(
     if explains {
         document.0.push(Block::Table(legend));
         document.text(format!(
-            "The time runs from the fault until all healthy nodes have the same view. From `{}` on, faults last {} s, and the time is \
-             the total in which the healthy nodes had no common view with all of them, or their ring stood still. For a rolling restart it is the mean for one node. `views` is the \
-             median number of different views on the way, `excluded` the mean number of healthy nodes that were dropped, and \
-             `B/node/s` the traffic meanwhile. With fewer than 100 runs, the 99th percentile is the maximum.",
-            Scenario::FlappingLink,
+            "The time runs from the fault until all healthy nodes have the same view; for a rolling restart it is the mean for one \
+             node. A fault marked `lasting` goes on for {} s, and its time is the total in which the healthy nodes had no common view \
+             with all of them, or their ring stood still. `views` is the median number of different views on the way, `excluded` the \
+             mean number of healthy nodes that were dropped, and `B/node/s` the traffic meanwhile. With fewer than 100 runs, the 99th \
+             percentile is the maximum.",
             LASTING.as_secs()
         ));
     }
@@ -151,7 +159,7 @@ fn sizes_chart(profile: Profile, runs: &Runs<'_>) -> Chart {
     Chart {
         title: "Time until all healthy nodes agree, as clusters grow".into(),
         subtitle: format!(
-            "Simulated at the default timers, with {profile}. Medians; bars reach from the least to the most."
+            "Simulated at the default timers, with {profile}. Medians; bars reach from the least to the most. A time of zero, or views that never agree, are only in the table."
         ),
         lines: runs.names(),
         rows: chart::rows(panels, 2),
@@ -231,7 +239,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
         tables.extend([Block::Text(caption), Block::Table(rows)]);
     }
     let subtitle = format!(
-        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better."
+        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better. Settings whose views never agree are left out."
     );
     let chart = trade_off_chart(subtitle, runs.names(), panels);
     document

@@ -150,26 +150,31 @@ impl Summary {
         self.sample(rate).median() / f64::from(nodes)
     }
 
-    /// Returns the median seconds without a ring after the fault.
-    pub fn without_ring(&self) -> f64 {
-        self.outage(|outage| outage.without_ring)
+    /// Returns the number of runs in which the cluster wasn't whole even before the fault.
+    pub fn runs_without_fault(&self) -> usize {
+        self.0.iter().filter(|it| !it.was_applied()).count()
     }
 
-    /// Returns the median seconds without quorum after the fault; infinite if quorum doesn't return while the fault lasts.
-    pub fn without_quorum(&self) -> f64 {
-        self.outage(|outage| {
-            if outage.ends_without_quorum {
-                f64::INFINITY
-            } else {
-                outage.without_quorum
-            }
-        })
+    /// Returns the median of a figure of the outage after the fault; `None` if the fault was never applied to a ring.
+    pub fn outage(&self, figure: impl Fn(Outage) -> f64) -> Option<f64> {
+        let outages = self.0.iter().filter_map(|it| it.fault.outage);
+        Some(Sample::new(outages.map(figure))?.median())
     }
 
-    fn outage(&self, value: impl Fn(Outage) -> f64) -> f64 {
-        // A cluster that never formed has no period after the fault.
-        let of = |it: &Measurement| it.fault.outage.map_or(f64::INFINITY, &value);
-        self.sample(of).median()
+    /// Returns the number of runs that ended without quorum.
+    pub fn runs_without_quorum(&self) -> usize {
+        let outages = self.0.iter().filter_map(|it| it.fault.outage);
+        outages.filter(|it| it.ends_without_quorum).count()
+    }
+
+    /// Returns true if idle clusters had no quorum at any time.
+    pub fn never_has_quorum(&self) -> bool {
+        let lacks = |it: &Measurement| {
+            it.idle
+                .outage
+                .is_some_and(|outage| outage.without_quorum > it.idle.seconds - 0.001)
+        };
+        self.0.iter().all(lacks)
     }
 
     /// Returns the hours for which idle clusters were observed in all runs together.

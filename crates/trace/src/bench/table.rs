@@ -30,7 +30,7 @@ impl Table {
     /// Adds the table to an HTML page.
     pub fn add_to(&self, page: &mut Page) {
         let head: Vec<&str> = self.head.iter().map(String::as_str).collect();
-        page.table(&head, &self.rows);
+        page.figures(&head, &self.rows, self.left);
     }
 
     pub fn print(&self, out: &mut dyn Write) -> io::Result<()> {

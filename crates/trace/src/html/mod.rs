@@ -73,6 +73,12 @@ impl Page {
         self
     }
 
+    /// Adds a table in which all but the first `left` columns are right-aligned, with their headings.
+    pub fn figures(&mut self, head: &[&str], rows: &[Vec<String>], left: usize) -> &mut Self {
+        self.body.push_str(&aligned_table(head, rows, left));
+        self
+    }
+
     /// Adds a chart of measurements, given as SVG.
     pub fn chart(&mut self, svg: &str) -> &mut Self {
         let _ = writeln!(self.body, "<div style=\"overflow-x:auto\">{svg}</div>");
@@ -264,16 +270,22 @@ fn details(summary: &str, open: bool, inside: &str) -> String {
 }
 
 fn table(head: &[&str], rows: &[Vec<String>]) -> String {
+    aligned_table(head, rows, usize::MAX)
+}
+
+/// Returns a table. Whole numbers are right-aligned, and so is everything from the column `left` on.
+fn aligned_table(head: &[&str], rows: &[Vec<String>], left: usize) -> String {
+    let class = |is_right: bool| if is_right { " class=\"number\"" } else { "" };
     let mut html = String::from("<div class=\"scroll\"><table><thead><tr>");
-    for cell in head {
-        let _ = write!(html, "<th scope=\"col\">{}</th>", escape::text(cell));
+    for (column, cell) in head.iter().enumerate() {
+        let (class, cell) = (class(column >= left), escape::text(cell));
+        let _ = write!(html, "<th scope=\"col\"{class}>{cell}</th>");
     }
     html.push_str("</tr></thead><tbody>\n");
     for row in rows {
         html.push_str("<tr>");
-        for cell in row {
-            let is_number = cell.parse::<u64>().is_ok();
-            let class = if is_number { " class=\"number\"" } else { "" };
+        for (column, cell) in row.iter().enumerate() {
+            let class = class(column >= left || cell.parse::<u64>().is_ok());
             let _ = write!(html, "<td{class}>{}</td>", prose(cell));
         }
         html.push_str("</tr>\n");

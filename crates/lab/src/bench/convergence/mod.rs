@@ -83,6 +83,15 @@ impl Results<'_> {
         Summary::new(self.runs.iter().filter(is_it).map(|run| run.measurement))
     }
 
+    /// Returns false if the cluster has no quorum provider, or no quorum even without faults.
+    fn measures_quorum(&self) -> bool {
+        let mut idle = self
+            .file
+            .as_written()
+            .filter_map(|it| self.idle(it, self.options.profile));
+        self.file.config.quorum.provider.is_some() && !idle.all(|it| it.never_has_quorum())
+    }
+
     /// Returns the runs of a fault.
     fn fault(&self, variant: &Variant, scenario: Scenario) -> Option<Summary> {
         self.summary(variant, |it| {

@@ -2,6 +2,7 @@
 
 use std::io::{self, Write};
 
+use ringwright_node::ring::Cause;
 use ringwright_sims::convergence::{LASTING, Scenario};
 use ringwright_term::{counted, width};
 use ringwright_trace::bench::chart::Chart;
@@ -9,14 +10,14 @@ use ringwright_trace::bench::convergence::{Summary, TRADE_OFF_HEAD, trade_off_ch
 use ringwright_trace::bench::table::{self, Table, wrapped};
 
 use super::Results;
-use super::file::{ConfFile, Program, Variant};
+use super::file::{Program, Variant};
 
 /// The most columns of any line.
 const WIDTH: usize = 100;
 
 pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     let out = &mut anstream::stdout().lock();
-    paragraph(out, &introduction(results.file))?;
+    paragraph(out, &introduction(results))?;
     writeln!(out)?;
     let scenarios = results.options.scenarios.iter();
     for sentence in scenarios
@@ -51,20 +52,55 @@ fn paragraph(out: &mut dyn Write, text: &str) -> io::Result<()> {
 }
 
 /// Says which cluster was measured, and in which mode.
-fn introduction(file: &ConfFile) -> String {
+fn introduction(results: &Results<'_>) -> String {
+    let file = results.file;
+    let has_device = file.config.quorum_options().device.is_some();
     let name = file.name.as_deref().unwrap_or("corosync's defaults");
     let programs: Vec<_> = file.as_written().map(|it| it.program).collect();
     let mode = match (&programs[..], file.config.patience()) {
         ([Program::Corosync], _) => "only a model of corosync 3.1.7 is measured.".to_owned(),
         ([Program::Fast, Program::Patient, ..], _) => "ringwright detects failures fast. Under Pacemaker, or with services, it is \
             patient and waits as long as corosync. In brackets are the patient mode and a model of corosync 3.1.7.".to_owned(),
+        (_, Some(Cause::Quorum)) if has_device => "ringwright is patient and waits as long as corosync, because the file has a quorum device. In brackets is a model of corosync 3.1.7.".to_owned(),
         (_, Some(cause)) => format!("ringwright is patient and waits as long as corosync, because the file {cause}. In brackets is a model of corosync 3.1.7."),
         (_, None) => "ringwright detects failures fast, as the file demands. In brackets is a model of corosync 3.1.7.".to_owned(),
     };
     let mut sentences = vec![format!("With {name} and {} nodes, {mode}", file.nodes())];
     sentences.extend(file.refusals.iter().cloned());
+    sentences.extend(warnings(results, has_device));
     sentences.push("These are medians of a simulation:".into());
     sentences.join(" ")
+}
+
+/// Returns a sentence for each circumstance without which the figures would mislead.
+fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
+    let (config, mut warnings) = (&results.file.config, Vec::new());
+    if has_device {
+        warnings.push("corosync-qdevice doesn't work with ringwright, so only corosync gets the device's vote. Both sides of a cut still reach its server.".into());
+    } else if config.quorum.provider.is_none() {
+        warnings.push("The file has no quorum provider, so both sides of a cut go on.".into());
+    } else if !results.measures_quorum() {
+        warnings.push(
+            "The cluster never had quorum, even with all nodes running; check its votes.".into(),
+        );
+    } else if !config.quorum_options().is_plain_majority() {
+        warnings.push("With these quorum options, both sides of a cut may keep quorum.".into());
+    }
+    for variant in results.file.as_written() {
+        let scenarios = results.options.scenarios.iter();
+        let summaries: Vec<_> = scenarios
+            .filter_map(|it| results.fault(variant, *it))
+            .collect();
+        let [broken, all] = [Summary::runs_without_fault, Summary::runs]
+            .map(|count| summaries.iter().map(count).sum::<usize>());
+        if broken > 0 {
+            warnings.push(format!(
+                "With `{}`, this network broke the ring even before the fault in {broken} of {all} runs, which the table counts as `never`.",
+                variant.program
+            ));
+        }
+    }
+    warnings
 }
 
 /// Returns what `say` says about the first program, and in brackets about the others. Returns `None` if nothing was measured.
@@ -86,20 +122,43 @@ fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) 
     ))
 }
 
+/// Returns the time without a ring after a fault.
+fn without_ring(summary: &Summary) -> String {
+    match summary.outage(|it| it.without_ring) {
+        None => "unknown".into(),
+        // The runs were given up, so the outage has no measured end.
+        Some(seconds) if seconds > 0.0 && summary.times().median().is_infinite() => {
+            format!("over {}", table::seconds(seconds))
+        }
+        Some(seconds) => table::seconds(seconds),
+    }
+}
+
+/// Returns the time without quorum after a fault. A median would hide the runs in which quorum never returns, as when one node has most
+/// votes, so `lost` words their number if there are any.
+fn without_quorum(
+    summary: &Summary,
+    scenario: Scenario,
+    lost: fn(usize, usize) -> String,
+) -> String {
+    match (
+        summary.outage(|it| it.without_quorum),
+        summary.runs_without_quorum(),
+    ) {
+        (None, _) => "unknown".into(),
+        // Under a lasting fault quorum comes and goes, so the state at the end means nothing.
+        (Some(_), runs @ 1..) if !scenario.is_lasting() => lost(runs, summary.runs()),
+        (Some(seconds), _) => table::seconds(seconds),
+    }
+}
+
 fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
-    let time = |of: fn(&Summary) -> f64, endless: &'static str| {
+    let say = |say: &dyn Fn(&Summary) -> String| {
         with_others(results, |variant| {
-            let seconds = of(&results.fault(variant, scenario)?);
-            Some(if seconds.is_finite() {
-                table::seconds(seconds)
-            } else {
-                endless.into()
-            })
+            Some(say(&results.fault(variant, scenario)?))
         })
     };
-    let ring = time(Summary::without_ring, "ever");
-    let quorum = time(Summary::without_quorum, "as long as the fault lasts");
-    let (Some(ring), Some(quorum)) = (ring, quorum) else {
+    let Some(ring) = say(&without_ring) else {
         return format!(
             "`{scenario}` is left out, because it needs {} nodes.",
             scenario.nodes_min()
@@ -107,19 +166,31 @@ fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
     };
     let ring = match ring.as_str() {
         "0" => "the ring keeps running".into(),
-        _ => format!("there is no ring for {ring}"),
+        _ => format!("the time without a ring is {ring}"),
     };
-    let quorum = match quorum.as_str() {
-        _ if results.file.config.quorum.provider.is_none() => String::new(),
-        "0" => "; quorum is kept".into(),
-        _ => format!("; there is no quorum for {quorum}"),
+    let lost = |runs, all| format!("unlimited in {runs} of {all} runs");
+    let quorum = match say(&|it| without_quorum(it, scenario, lost)).as_deref() {
+        Some("0") if results.measures_quorum() => "; quorum is kept".into(),
+        Some(time) if results.measures_quorum() => format!("; the time without quorum is {time}"),
+        _ => String::new(),
     };
     let during = if scenario.is_lasting() {
         format!(", then in the next {} s", LASTING.as_secs())
     } else {
         ",".into()
     };
-    format!("When {}{during} {ring}{quorum}.", scenario.description())
+    // The others hardly notice a node that returns, but the node itself may wait long.
+    let back = match (scenario, say(&|it| table::seconds(it.times().median()))) {
+        (Scenario::Join | Scenario::Heal, Some(time)) => {
+            format!(" The node is a member after {time}.")
+        }
+        (Scenario::RollingRestart, Some(time)) => format!(" Each node is back after {time}."),
+        _ => String::new(),
+    };
+    format!(
+        "When {}{during} {ring}{quorum}.{back}",
+        scenario.description()
+    )
 }
 
 fn exclusion_sentence(results: &Results<'_>) -> String {
@@ -171,19 +242,13 @@ fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
             };
             runs = Some(summary.runs());
             let fault = if index == 0 { scenario.as_str() } else { "" };
-            let outage = |seconds: f64| {
-                if seconds.is_finite() {
-                    table::seconds(seconds)
-                } else {
-                    "lasting".into()
-                }
-            };
             let mut row = vec![fault.to_owned(), variant.program.to_string()];
             row.extend(summary.time_cells());
-            row.push(outage(summary.without_ring()));
-            row.push(match results.file.config.quorum.provider {
-                Some(_) => outage(summary.without_quorum()),
-                None => "-".into(),
+            row.push(without_ring(&summary));
+            row.push(if results.measures_quorum() {
+                without_quorum(&summary, scenario, |runs, all| format!("lost {runs}/{all}"))
+            } else {
+                "-".into()
             });
             row.extend([
                 table::many(summary.view_counts().median()),
@@ -203,7 +268,7 @@ fn fault_table(results: &Results<'_>) -> Option<(String, Table)> {
         .scenarios
         .contains(&Scenario::RollingRestart)
     {
-        caption.push_str(" The time of a rolling restart is the mean for one node.");
+        caption.push_str(" A rolling restart has 16 nodes at most; its time is the mean for one node, and its other figures are totals.");
     }
     if runs < 100 {
         caption.push_str(" With fewer than 100 runs, the 99th percentile is the maximum.");
@@ -230,9 +295,13 @@ fn trade_off_caption(results: &Results<'_>) -> String {
     } else {
         format!(" Nothing disturbs the chosen network, so this table assumes {profile}.")
     };
+    let consensus = match results.file.config.totem.timing_keys.consensus {
+        Some(ms) => format!(" The file's `consensus: {ms}` stays, and adds to each time."),
+        None => String::new(),
+    };
     format!(
         "A shorter `token` notices a cut-off node sooner, but excludes healthy nodes more often. Each row covers {hours} hours; \
-         `count` is the number of exclusions in that time, and `views/h` the rate of new rings.{network}"
+         `count` is the number of exclusions in that time, and `views/h` the rate of new rings.{consensus}{network}"
     )
 }
 

@@ -38,7 +38,7 @@ pub(crate) struct Convergence {
     /// Runs of each fault [default: 100, and fewer above 8 nodes]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Simulated hours in which exclusions of healthy nodes are counted [default: 4, and fewer above 3 nodes]
+    /// Simulated hours in which exclusions of healthy nodes are counted, rounded up to ten minutes [default: 4, and fewer above 3 nodes]
     #[arg(long, value_parser = hours)]
     hours: Option<f64>,
     /// The number of threads [default: the number of cores]
