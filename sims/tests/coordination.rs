@@ -54,14 +54,6 @@ fn leaders_and_writes_outlast_replaced_machines() {
     assert!(first.is_some() || total.writes > count * 100 && total.retirements > 0);
 }
 
-/// In these schedules, a clone calls healthy disks retired just before the members change, so its message comes ahead of its hello.
-#[test]
-fn a_late_message_of_a_clone_retires_no_healthy_disk() {
-    for seed in [27_717, 28_321, 29_377] {
-        schedule::run(seed).unwrap();
-    }
-}
-
 #[test]
 fn a_seed_always_does_the_same() {
     assert_eq!(schedule::run(3), schedule::run(3));

@@ -261,6 +261,16 @@ impl Member {
         self.members = None;
     }
 
+    /// Returns the nodes that own something, but have let this voter's promise run out. The caller should find out whether they still
+    /// run, and otherwise leave them out of the members. A ring would wait much longer for a paused node.
+    pub fn overdue(&self, now: Duration) -> BTreeSet<u32> {
+        let owners = self.registry.iter().flat_map(|it| self.promises.owners(it));
+        owners
+            .filter(|(_, at)| *at <= now)
+            .map(|(node, _)| node)
+            .collect()
+    }
+
     /// Handles a datagram of a node.
     pub fn on_datagram(&mut self, now: Duration, from: u32, datagram: Datagram) {
         self.expire(now);

@@ -20,6 +20,8 @@ pub(crate) struct Promises {
     /// When the promise to each process ends, and those to which none is made any more.
     ends: VecMap<u64, Duration>,
     closed: BTreeSet<u64>,
+    /// The processes of other nodes that own something, with their nodes. Empty unless this node is a voter.
+    owners: VecMap<u64, u32>,
     /// The present epoch, and when the promises from before it end.
     epoch: Option<(u64, Duration)>,
 }
@@ -32,6 +34,7 @@ impl Promises {
             started: now,
             ends: VecMap::new(),
             closed: BTreeSet::new(),
+            owners: VecMap::new(),
             epoch: None,
         }
     }
@@ -46,6 +49,12 @@ impl Promises {
             .retain(|number, _| registry.processes.contains_key(number));
         self.closed
             .retain(|number| registry.processes.contains_key(number));
+        let owners: BTreeSet<u64> = registry.owned().map(|(.., it)| it.process).collect();
+        let is_voter = registry.has_vote(self.me, self.disk);
+        let running = registry.processes.iter().filter(|(number, it)| {
+            is_voter && it.node != self.me && it.lapsed.is_none() && owners.contains(number)
+        });
+        self.owners = running.map(|(number, it)| (*number, it.node)).collect();
         if self.epoch.is_none_or(|(epoch, _)| epoch != registry.epoch) {
             let ends = registry
                 .processes
@@ -53,6 +62,15 @@ impl Promises {
                 .map(|(number, it)| self.end(*number, it));
             self.epoch = Some((registry.epoch, ends.max().unwrap_or_default()));
         }
+    }
+
+    /// Returns the nodes of the owners, each with the time from which this node has promised it nothing.
+    pub(crate) fn owners<'a>(
+        &'a self,
+        registry: &'a Registry,
+    ) -> impl Iterator<Item = (u32, Duration)> + 'a {
+        let owners = self.owners.iter();
+        owners.map(|(number, node)| (*node, self.end(*number, &registry.processes[number])))
     }
 
     /// Returns the promise that a request of a node gets.
@@ -98,7 +116,7 @@ impl Promises {
         reports.filter(move |_| is_voter)
     }
 
-    /// Returns when the next report becomes possible.
+    /// Returns when the next report becomes possible, or the next owner overdue.
     pub(crate) fn next(
         &self,
         now: Duration,
@@ -107,6 +125,7 @@ impl Promises {
     ) -> Option<Duration> {
         self.open(registry, members)
             .map(|(at, _)| at)
+            .chain(self.owners(registry).map(|(_, at)| at))
             .filter(|at| *at > now)
             .min()
     }

@@ -386,15 +386,11 @@ impl Node {
             return false;
         };
         match output {
-            totem::Output::Event(Event::Transitional(_)) => coordinator.on_ring_break(now),
             totem::Output::Event(Event::Synchronised(_)) => coordinator.on_ring(now),
             totem::Output::Event(Event::Ring(ring::Event::Mode(..))) => self.pass_least_lease(),
-            totem::Output::Group(group::Event::Message {
-                group,
-                from,
-                payload,
-            }) => {
-                return coordinator.on_message(now, group, from.node.0, payload);
+            // Replicas send nothing through the ring, and no session gets what a stranger sends to their groups.
+            totem::Output::Group(group::Event::Message { group, .. }) => {
+                return coordinator.is_process(coordination::PID, group);
             }
             totem::Output::Group(group::Event::Membership { group, members, .. }) => {
                 let nodes = members.iter().map(|process| process.node.0);
@@ -435,11 +431,6 @@ impl Node {
                     pid,
                     group,
                     died: false,
-                },
-                RingRequest::Multicast(group, payload) => totem::Input::Multicast {
-                    pid,
-                    group,
-                    payload,
                 },
             };
             match self.engine.handle_input(now, input) {

@@ -8,7 +8,6 @@ use crate::founding::{Consent, Creation};
 /// Settings of a replica.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-#[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Config {
     /// This node's id.
     pub(crate) me: u32,
@@ -30,8 +29,6 @@ pub struct Config {
     pub(crate) is_volatile: bool,
     /// See [`Config::with_own_store`].
     pub(crate) has_own_store: bool,
-    /// See [`Config::with_direct`].
-    pub(crate) is_direct: bool,
     /// See [`Config::with_commands`].
     pub(crate) commands: u64,
     /// See [`Config::with_consent`].
@@ -53,13 +50,12 @@ impl Config {
             voters: voters.into_iter().collect(),
             seed,
             log_bytes: 8 << 20,
-            lease: Duration::from_millis(100),
+            lease: Duration::from_millis(20),
             buffer_bytes: 6 << 20,
             part_bytes: 32 << 10,
             version: 0,
             is_volatile: false,
             has_own_store: false,
-            is_direct: false,
             commands: 0,
             consent: Consent::Given,
             needs_creation: false,
@@ -92,9 +88,8 @@ impl Config {
         self
     }
 
-    /// Sets how long a replica may answer reads from its own copy after a majority has confirmed the term. After the loss of such a
-    /// replica, the others pause for this long. Must be the same on all members. Default: 100 ms, about as long as the ring takes to
-    /// notice the loss.
+    /// Sets how long a replica may answer reads from its own copy after a majority has confirmed the term. Such a replica can delay each
+    /// command by this much, and a new sequencer waits for as long. Must be the same on all members. Default: 20 ms.
     #[must_use]
     pub fn with_lease(mut self, lease: Duration) -> Self {
         self.lease = lease;
@@ -102,7 +97,7 @@ impl Config {
     }
 
     /// Sets how many bytes of entries may wait for the disk, and as many again behind those. A replica whose disk falls further behind
-    /// drops committed entries, and fetches them later. Default: 6 MiB.
+    /// drops committed entries, and fetches them later. The sequencer keeps as many bytes for a follower whose link is behind. Default: 6 MiB.
     #[must_use]
     pub fn with_buffer_bytes(mut self, bytes: usize) -> Self {
         self.buffer_bytes = bytes;
@@ -136,14 +131,6 @@ impl Config {
     #[must_use]
     pub fn with_own_store(mut self, has_own_store: bool) -> Self {
         self.has_own_store = has_own_store;
-        self
-    }
-
-    /// Declares that the caller carries out [`Output::SendDirect`](crate::Output::SendDirect). A command is then committed after one
-    /// round trip, without another turn of the ring. Default: no.
-    #[must_use]
-    pub fn with_direct(mut self, is_direct: bool) -> Self {
-        self.is_direct = is_direct;
         self
     }
 

@@ -69,12 +69,14 @@ pub(crate) enum Mandate {
 
 /// The hellos of one history's members, and of those with empty logs.
 pub(crate) struct Election<'a> {
-    /// The hellos, without those of retired disks.
+    /// The hellos of the members that look for a term, without those of retired disks.
     hellos: VecMap<u32, &'a Hello>,
     /// The member with the most complete log.
     pub(crate) proposer: u32,
     /// That member's hello.
     best: &'a Hello,
+    /// True if a member of this history has a log, even if that member follows a term.
+    has_history: bool,
     /// A member of another history.
     unrelated: Option<u32>,
     /// The voters that an operator has chosen.
@@ -84,36 +86,44 @@ pub(crate) struct Election<'a> {
 }
 
 impl<'a> Election<'a> {
-    /// Without an `id`, it is that of the history with the most members.
+    /// Considers the hellos of the nodes in `heard`. Without an `id`, it is that of the history with the most members.
     pub(crate) fn new(
-        all: &'a VecMap<u32, Hello>,
+        (all, heard): (&'a VecMap<u32, Hello>, &BTreeSet<u32>),
         id: Option<u64>,
         forced: Option<&'a BTreeSet<u32>>,
         config: &'a Config,
     ) -> Option<Self> {
-        let ids = all.values().filter_map(Hello::id);
+        let heard = || all.iter().filter(|(node, _)| heard.contains(node));
+        let ids = heard().filter_map(|(_, it)| it.id());
         let id = id.or_else(|| ids.max_by_key(|id| (members_of(all, *id), *id)));
-        let related = all
-            .iter()
-            .filter(|(_, it)| it.id().is_none() || it.id() == id);
-        let mut hellos: VecMap<_, _> = related.map(|(node, hello)| (*node, hello)).collect();
+        let is_related = |it: &Hello| it.id().is_none() || it.id() == id;
+        let seeking = heard().filter(|(_, it)| is_related(it) && !it.is_following);
+        let mut hellos: VecMap<_, _> = seeking.map(|(node, hello)| (*node, hello)).collect();
         let (&proposer, &best) = hellos.iter().max_by_key(|(node, hello)| {
             let forced = hello.id().map(|_| hello.history.forced);
-            (forced, hello.last, hello.commands, Reverse(**node))
+            // Among equal logs, a voter is the better sequencer.
+            let has_vote = hello.voters.has_vote(**node, hello.disk);
+            (
+                forced,
+                hello.last,
+                hello.commands,
+                has_vote,
+                Reverse(**node),
+            )
         })?;
         hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
         // Copies of all disks have retired the originals in a forced term, and are an installation of their own.
-        let is_unrelated =
-            |node: &u32, hello: &Hello| !hellos.contains_key(node) && hello.history != best.history;
-        let unrelated = all
-            .iter()
-            .find(|(node, hello)| is_unrelated(node, hello))
-            .map(|(node, _)| *node);
+        let is_unrelated = |node: u32, it: &Hello| {
+            let is_retired = best.voters.has_retired(node, it.disk, it.generation);
+            (!is_related(it) || is_retired) && it.history != best.history
+        };
+        let unrelated = heard().find(|(node, hello)| is_unrelated(**node, hello));
         Some(Self {
             hellos,
             proposer,
             best,
-            unrelated,
+            has_history: id.is_some(),
+            unrelated: unrelated.map(|(node, _)| *node),
             forced,
             config,
         })
@@ -167,6 +177,10 @@ impl<'a> Election<'a> {
     pub(crate) fn mandate(&self) -> Result<Mandate, Obstacle> {
         let (voters, nodes) = (self.voters(), self.nodes());
         let is_complete = self.present(&nodes).count() == nodes.len();
+        if self.founds() && self.has_history {
+            // The members with logs follow a term, whose sequencer hasn't admitted this member yet.
+            return Err(Obstacle::NoMajority);
+        }
         if self.forced.is_some() {
             return is_complete
                 .then_some(Mandate::Forced)
@@ -251,14 +265,15 @@ impl<'a> Election<'a> {
         })
     }
 
-    /// Returns a proposal of the most complete log, for a term after `promised` and all that the members have promised.
-    pub(crate) fn proposal(&self, mandate: Mandate, promised: Term, nonce: u64) -> Proposal {
-        let others = self.hellos.values().map(|hello| hello.promised);
-        let number = others.fold(promised, Term::max).number + 1;
-        let term = Term { number, nonce };
+    /// Returns a proposal of the most complete log, for this term.
+    pub(crate) fn proposal(&self, mandate: Mandate, term: Term) -> Proposal {
         let history = match self.best.id() {
             None => History {
-                id: self.config.creation.as_ref().map_or(nonce, |it| it.history),
+                id: self
+                    .config
+                    .creation
+                    .as_ref()
+                    .map_or(term.nonce, |it| it.history),
                 forced: Term::default(),
             },
             Some(id) if mandate == Mandate::Forced => History { id, forced: term },
@@ -291,7 +306,9 @@ pub(crate) fn members_of(hellos: &VecMap<u32, Hello>, id: u64) -> usize {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Ballot {
+    /// The member that would be the sequencer. Only that member counts the promises.
     pub(crate) proposer: u32,
+    /// What it has proposed.
     pub(crate) proposal: Proposal,
     /// The record of this member's promise, until it is sent.
     pub(crate) promise: Option<u64>,
@@ -320,6 +337,11 @@ impl Ballot {
         }
         let witnesses = self.promises.values().filter(|it| **it).count();
         is_quorum(voters, self.promises.len(), witnesses)
+    }
+
+    /// Returns true if the term could begin with one more promise of this disk.
+    pub(crate) fn only_lacks(&self, node: u32, disk: DiskId, is_witness: bool) -> bool {
+        self.clone().on_promised(node, disk, is_witness)
     }
 
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {

@@ -1,76 +1,64 @@
-//! Leases: which members may read their own copy without asking the others, and until when.
+//! Read leases: a member that has one answers reads from its own copy.
 //!
-//! A member requests a lease with a read barrier, which all members deliver at the same point of the order. Until the lease expires, no
-//! member commits a command that the holder hasn't stored, and no term begins unless the holder has given it up. So its copy has everything that any
-//! client was answered, unless some of its stored entries aren't committed yet (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases",
-//! 2014). A member that didn't know of the lease yet has only committed entries before the barrier, and the lease begins after those.
+//! A member requests a lease with a read barrier. Until the lease expires, the sequencer commits no later entry that the holder hasn't
+//! stored. So the holder's copy has everything that any client was answered, once it has applied all that it has reported as stored
+//! (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases", 2014). A new sequencer lets the length of a lease pass before its first commit.
+//!
+//! Each grant only covers the entries that come after it. So a holder delays an entry by one lease at most, however often it renews.
 
+use alloc::collections::VecDeque;
 use core::time::Duration;
-
-use ringwright_map::VecMap;
 
 use crate::voter::DiskId;
 
-/// The leases that a member has granted, and its own.
-#[derive(Clone, Debug, Hash)]
+/// The most grants that the sequencer keeps. A read without a lease still has its answer after a round trip.
+const GRANTS_MAX: usize = 256;
+
+/// This member's lease.
+#[derive(Clone, Copy, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Leases {
-    length: Duration,
-    /// When each granted lease expires, by node and disk: a machine that has taken over a node's id can't give up that node's lease.
-    granted: VecMap<(u32, DiskId), Duration>,
-    /// When this member's lease expires.
-    own: Duration,
+pub(crate) struct Lease {
+    /// When it expires.
+    pub(crate) until: Duration,
+    /// The entries up to this index may be committed without this member.
+    pub(crate) after: u64,
 }
 
-impl Leases {
-    /// A restarted member has lost its record of granted leases, so every other member may hold one.
-    pub(crate) fn new(
-        length: Duration,
-        now: Duration,
-        others: impl Iterator<Item = (u32, DiskId)>,
-    ) -> Self {
-        Self {
-            length,
-            granted: others.map(|holder| (holder, now + length)).collect(),
-            own: Duration::ZERO,
+impl Lease {
+    /// Returns the lease that was requested at this time. Clock rates may differ by a tenth.
+    pub(crate) fn new(requested: Duration, length: Duration, after: u64) -> Self {
+        let until = requested + length * 9 / 10;
+        Self { until, after }
+    }
+}
+
+/// The leases that the sequencer has granted, each with its holder's node and disk, in the order in which they expire.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Grants(VecDeque<((u32, DiskId), Lease)>);
+
+impl Grants {
+    /// Grants a lease. Returns false if there are too many.
+    pub(crate) fn grant(&mut self, holder: (u32, DiskId), lease: Lease) -> bool {
+        self.0
+            .retain(|it| (it.0, it.1.after) != (holder, lease.after));
+        let has_room = self.0.len() < GRANTS_MAX;
+        if has_room {
+            self.0.push_back((holder, lease));
         }
+        has_room
     }
 
-    pub(crate) fn grant(&mut self, now: Duration, node: u32, disk: DiskId) {
-        self.granted.insert((node, disk), now + self.length);
-    }
-
-    /// A majority has granted the lease requested at that time. Clock rates may differ by a tenth.
-    pub(crate) fn begin(&mut self, requested: Duration) {
-        self.own = requested + self.length * 9 / 10;
-    }
-
-    pub(crate) fn end(&mut self) {
-        self.own = Duration::ZERO;
-    }
-
-    pub(crate) fn holds(&self, now: Duration) -> bool {
-        now < self.own
-    }
-
-    /// Returns true if half of this member's lease has elapsed.
-    pub(crate) fn needs_renewal(&self, now: Duration) -> bool {
-        now + self.length / 2 > self.own
-    }
-
-    /// Returns the other nodes that hold a lease.
-    pub(crate) fn holders(&mut self, now: Duration) -> impl Iterator<Item = (u32, DiskId)> {
-        self.granted.retain(|_, end| *end > now);
-        self.granted.keys().copied()
-    }
-
-    /// A node has ended its lease.
-    pub(crate) fn revoke(&mut self, node: u32, disk: DiskId) {
-        self.granted.remove(&(node, disk));
+    /// Returns up to which index the leases let entries be committed. `stored` says what a node's disk has stored.
+    pub(crate) fn limit(&mut self, now: Duration, stored: impl Fn(u32, DiskId) -> u64) -> u64 {
+        while self.0.pop_front_if(|it| it.1.until <= now).is_some() {}
+        let limits = self.0.iter();
+        let limits = limits.map(|((node, disk), lease)| lease.after.max(stored(*node, *disk)));
+        limits.min().unwrap_or(u64::MAX)
     }
 
     /// Returns when the next lease expires.
     pub(crate) fn next_expiry(&self) -> Option<Duration> {
-        self.granted.values().min().copied()
+        self.0.front().map(|it| it.1.until)
     }
 }

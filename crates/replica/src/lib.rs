@@ -1,18 +1,20 @@
-//! Replicated state on top of totally ordered messages.
+//! Replicated state for the members of a group.
 //!
-//! A command is committed once a majority of the replicas has stored it. A minority's uncommitted entries are discarded when it rejoins.
+//! A command is committed once a majority of the voters has stored it. A minority's uncommitted entries are discarded when it rejoins.
 //!
 //! ```text
-//!           members change              a majority has sent hellos       a majority has promised
-//! Detached ────────────────► Discovering ─────────────────────► Voting ─────────────────────────► Following: commands are committed
-//!   ▲                                                                                                │       once a majority stores them
-//!   └──────────────────────────────────── the ring breaks ───────────────────────────────────────────┘
+//!          in the group             a majority has sent hellos        a majority has promised
+//! Detached ───────────► Discovering ─────────────────────────► Voting ───────────────────────► Following: commands are committed
+//!                            ▲                                                                    │       once a majority stores them
+//!                            └─────────────────── the sequencer is silent or slow ────────────────┘
 //! ```
 //!
-//! The member with the most complete [log](Log) proposes a *term*, and the end of its log with it. Once a majority has promised to
-//! follow no earlier term, all members append the same commands to that log, because the ring delivers them in one order, and report
-//! what they have stored. A member whose log is behind fetches the rest meanwhile. These are the terms of Raft (Ongaro and Ousterhout,
-//! "In Search of an Understandable Consensus Algorithm", 2014), with the ring in the leader's place.
+//! The member with the most complete [log](Log) proposes a *term*. Once a majority has promised to follow no earlier term, that member
+//! is the term's *sequencer*: it puts all commands in order, sends them to each other member, and commits what a majority has stored. A
+//! member whose log is behind fetches the rest meanwhile. This is Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+//! Algorithm", 2014), whose leader is called the sequencer here, because programs elect leaders of their own.
+//!
+//! The members talk in datagrams. The ring only says which nodes run the replica, so a token that stands still delays nothing.
 //!
 //! A vote belongs to a disk: see [`Voters`]. A log that is new, a copy or damaged has a new identity, and votes only after an agreed change
 //! has retired the disk before it.
@@ -33,11 +35,16 @@ mod election;
 mod following;
 mod founding;
 mod lease;
+mod links;
 mod log;
 mod message;
 mod output;
+mod probes;
 mod replica;
+mod sequencer;
 mod sessions;
+mod stream;
+mod tail;
 mod voter;
 
 use alloc::vec::Vec;

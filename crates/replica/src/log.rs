@@ -1,7 +1,7 @@
 //! The log of a replica, and its records on disk.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use crate::batch::{Batch, Command};
 use crate::sessions::Sessions;
 use crate::voter::{DiskId, Generation, Identity, Voters};
 
-/// The time between two changes of membership. Later terms are greater, and no two are equal.
+/// The time in which one sequencer orders the entries. Later terms are greater, and no two are equal.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -329,16 +329,6 @@ impl Log {
         let before = self.entries.iter().take(length(index - self.covered()));
         let base = self.base.as_ref().map(|base| &base.voters);
         before.rev().find_map(Entry::voters).or(base)
-    }
-
-    /// Returns all disks that had a vote since the snapshot, with their nodes.
-    pub(crate) fn past_voters(&self) -> BTreeSet<(u32, DiskId)> {
-        let changes = self.entries.iter().filter_map(Entry::voters);
-        let all = changes.chain(self.base.iter().map(|base| &base.voters));
-        let voters = all.flat_map(Voters::iter);
-        voters
-            .filter_map(|(node, it)| Some((node, it.disk?)))
-            .collect()
     }
 
     /// Returns an entry that the snapshot doesn't cover.

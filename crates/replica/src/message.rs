@@ -1,10 +1,13 @@
-//! Messages between the members.
+//! What the members tell each other. A [`Message`] travels in a stream, so it arrives in its order or the stream begins anew. A [`Signal`]
+//! is one datagram, which may be lost, but waits behind nothing.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::batch::Batch;
@@ -14,9 +17,14 @@ use crate::voter::{DiskId, Generation, Voters};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
-    Hello(Box<Hello>),
-    Proposal(Proposal),
-    /// The sender follows no earlier term than this one.
+    /// Each stream begins with a hello, and has another one whenever its sender follows a new term.
+    Hello {
+        hello: Box<Hello>,
+        /// True at the beginning of a stream. The end of the sender's last stream may be lost then.
+        is_first: bool,
+    },
+    Proposal(Box<Proposal>),
+    /// The sender follows no earlier term than the one that the receiver has proposed.
     Promised {
         term: Term,
         /// The sender's disk, which has stored the promise.
@@ -24,17 +32,17 @@ pub(crate) enum Message {
         /// False if the sender's log has lost something that it had acknowledged.
         is_witness: bool,
     },
+    Admission(Box<Admission>),
     /// A committed change of the voters has retired this disk.
     Retired(DiskId),
-    /// The sender wants the members of its history, if it has one, to begin again with hellos.
-    Restart(Option<u64>, Reason),
-    /// Commands for this history. A clone's history has the same id, but another forced term.
-    Commands(History, Batch),
-    /// From the member with this disk, for the members that follow this term.
-    During(Term, DiskId, TermMessage),
-    /// A part of a snapshot for a member that has asked for it. The first one says what the snapshot is.
+    /// An operator has decided that these voters go on without a majority of the earlier ones.
+    Force(BTreeSet<u32>),
+    /// For the sequencer, from the follower that it has admitted under this number.
+    Request(u64, Request),
+    /// For a member that follows this term.
+    During(Term, TermMessage),
+    /// A part of a snapshot that the receiver has asked for. The first one says what the snapshot is.
     Part {
-        to: u32,
         snapshot: Option<Box<Snapshot>>,
         file: File,
         offset: u64,
@@ -42,21 +50,12 @@ pub(crate) enum Message {
     },
 }
 
+/// What a follower wants of the sequencer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum TermMessage {
+pub(crate) enum Request {
+    Commands(Batch),
     /// The sender has stored all entries up to this index.
     Stored(u64),
-    /// A client of the sender wants to read everything that is committed now.
-    Barrier {
-        number: u64,
-        /// True if the sender also requests a lease.
-        lease: bool,
-    },
-    /// The sender has received that barrier of `node`, and still follows the term.
-    BarrierAck {
-        node: u32,
-        number: u64,
-    },
     /// The sender proposes to replace the voters of entry `after` by these.
     Voters {
         after: u64,
@@ -64,35 +63,129 @@ pub(crate) enum TermMessage {
     },
     /// The command with this index has panicked at the sender.
     Panicked(u64),
-    Digests(Digests),
-    Fetch(Fetch),
-    /// The entries after a position, for a member that has asked for them.
-    Entries {
-        to: u32,
-        after: Position,
-        entries: Vec<Entry>,
-    },
-    /// The sender is making a snapshot for this member.
-    Wait(u32),
-    /// The sender misses reports of what is stored.
-    Reminder,
-    /// The sender has lost its log, so its reports in this term no longer hold.
-    LogLost,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Reason {
-    /// The sender has waited too long for this term, or for a proposal. That counts unless the others have got further.
-    Timeout(Option<Term>),
-    /// The sender can't follow the present term.
-    LeftOut,
-    /// An operator has decided that these voters go on without a majority of the earlier ones.
-    Force(BTreeSet<u32>),
+pub(crate) enum TermMessage {
+    /// The sequencer's next entries, if any. The receiver has to fetch what it lacks up to `after`.
+    Append {
+        after: Position,
+        entries: Vec<Entry>,
+        /// The index up to which entries are committed.
+        committed: u64,
+    },
+    Roster(Roster),
+    /// The receiver has all entries, and is to propose the next term.
+    TakeOver,
+    Fetch(Fetch),
+    /// The entries after a position, for a [`Fetch`] that has shown this admission.
+    Entries {
+        admission: u64,
+        after: Position,
+        entries: Vec<Entry>,
+    },
+    /// The sender doesn't have yet what the receiver wants to fetch.
+    Wait,
+}
+
+/// The sequencer lets a member follow its term.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Admission {
+    /// The session of the hello that this answers.
+    pub(crate) session: u64,
+    /// A random number, which the member's requests have to show.
+    pub(crate) number: u64,
+    /// How the term has begun.
+    pub(crate) proposal: Proposal,
+    /// The position after which the member is sent all entries.
+    pub(crate) after: Position,
+    /// The index of the term's last entry.
+    pub(crate) end: u64,
+    /// The present voters and members.
+    pub(crate) roster: Roster,
+}
+
+/// What the sequencer knows of the members.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Roster {
+    /// The latest voters.
+    pub(crate) voters: Voters,
+    /// The index of the entry that names them.
+    pub(crate) voters_index: u64,
+    /// The nodes that run the replica.
+    pub(crate) members: BTreeSet<u32>,
+    /// Each follower's disk, and the index up to which it has stored the log.
+    pub(crate) stored: VecMap<u32, (DiskId, u64)>,
+}
+
+/// A datagram for the members that follow a term.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Signal {
+    pub(crate) term: Term,
+    pub(crate) kind: SignalKind,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum SignalKind {
+    Probe(Probe),
+    /// The sender still followed the term when this probe arrived.
+    Answer {
+        probe: Probe,
+        /// The sender's disk.
+        disk: DiskId,
+        /// True if the sender finds the sequencer slow.
+        suspects: bool,
+        /// What the sequencer adds for a read barrier.
+        read_index: Option<ReadIndex>,
+    },
+    Digests(Digests),
+}
+
+/// Asks whether the receiver still follows the term.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Probe {
+    /// The sender's admission. It tells the answers from those to an earlier process.
+    pub(crate) admission: u64,
+    /// When the probe was sent, by its sender's clock.
+    pub(crate) sent: Duration,
+    pub(crate) purpose: Purpose,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Purpose {
+    /// The sender only watches the others.
+    Watch,
+    /// The sender depends on the sequencer, so the other voters should probe the sequencer too.
+    Call,
+    /// The same, and a client of the sender wants to read everything that is committed now.
+    Barrier {
+        /// The number of the read barrier.
+        number: u64,
+        /// True if the sender also requests a lease.
+        wants_lease: bool,
+    },
+}
+
+/// The sequencer's answer to a read barrier.
+#[derive(Clone, Debug, Hash, Serialize, Deserialize)]
+pub(crate) struct ReadIndex {
+    /// The index of the last committed entry.
+    pub(crate) committed: u64,
+    /// The latest voters, of which a majority has to confirm the term.
+    pub(crate) voters: Voters,
+    /// The index after which a new lease covers the entries; `None` if no lease is granted.
+    pub(crate) lease_after: Option<u64>,
 }
 
 /// A member introduces itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Hello {
+    /// A random number that changes whenever the member gives up a term, or loses its log.
+    pub(crate) session: u64,
+    /// True if it follows a term, and so takes no part in an election.
+    pub(crate) is_following: bool,
+    /// The term whose sequencer a majority has just found slow.
+    pub(crate) shuns: Option<Term>,
     pub(crate) history: History,
     pub(crate) promised: Term,
     pub(crate) last: Position,
@@ -119,7 +212,7 @@ impl Hello {
     }
 }
 
-/// Proposes a term.
+/// Proposes a term, whose sequencer is the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Proposal {
     pub(crate) history: History,
@@ -134,11 +227,12 @@ pub(crate) struct Proposal {
 /// Asks a member for what the sender's log lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fetch {
-    pub(crate) donor: u32,
+    /// The sender's admission, which the answer repeats.
+    pub(crate) admission: u64,
     /// The last position of each term in the sender's log.
     pub(crate) ends: Vec<Position>,
-    /// A snapshot before this index is of no use.
-    pub(crate) after: u64,
+    /// Set if the sender's state waits in front of a command, so that it wants a snapshot, which must reach this index.
+    pub(crate) snapshot_after: Option<u64>,
     /// The sender has received the entries after this index.
     pub(crate) until: u64,
     /// The snapshot that it has begun to receive, and how many bytes it has.
@@ -157,18 +251,7 @@ pub(crate) struct Digests {
     pub(crate) state: Option<u64>,
 }
 
-impl Message {
-    pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let payload = match self {
-            Self::Commands(_, batch) => batch.payloads.len(),
-            Self::Part { bytes, .. } => bytes.len(),
-            _ => 0,
-        };
-        let encoded = postcard::to_extend(self, Vec::with_capacity(64 + payload));
-        encoded.expect("serialization to a vector never fails")
-    }
-
-    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes).ok()
-    }
+pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
+    let encoded = postcard::to_extend(value, Vec::with_capacity(256));
+    encoded.expect("serialization to a vector never fails")
 }

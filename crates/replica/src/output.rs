@@ -15,11 +15,13 @@ use crate::{Answer, Apply, Compaction, Failure, Voters};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
-    /// Send this message to the group, including this member.
-    Send(Vec<u8>),
-    /// Send this message to each other member, past the ring, for its [`Replica::on_direct`]. It may be lost. Only with
-    /// [`Config::with_direct`](crate::Config::with_direct).
-    SendDirect(Vec<u8>),
+    /// Send this datagram to another node, for its [`Replica::on_datagram`]. It may be lost, repeated or late.
+    Send {
+        /// The receiver's node id.
+        to: u32,
+        /// The datagram. It has at most 1,400 bytes, unless there are dozens of voters.
+        bytes: Vec<u8>,
+    },
     /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together, in order.
     Save {
         /// Number of the record.

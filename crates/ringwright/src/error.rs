@@ -146,14 +146,11 @@ pub struct Waiting {
     pub obstacle: Option<Obstacle>,
     /// Why this node can't write the replica's log, if it can't.
     pub disk_error: Option<io::ErrorKind>,
-    /// True if the voters have stored all that the ring has delivered, so that the call has waited for the ring.
-    pub is_ring_slow: bool,
 }
 
 impl From<Status> for Waiting {
     fn from(status: Status) -> Self {
         Self {
-            is_ring_slow: status.serves && status.awaited.is_empty(),
             reachable: &status.awaited & &status.members,
             nodes: status.awaited,
             obstacle: status.obstacle,
@@ -177,9 +174,6 @@ impl fmt::Display for Waiting {
         }
         if let Some(error) = self.disk_error {
             write!(f, "; this node can't write its log: {error}")?;
-        }
-        if self.is_ring_slow && self.nodes.is_empty() {
-            f.write_str("; waiting for the ring: a member may be paused or overloaded")?;
         }
         let absent = &self.nodes - &self.reachable;
         match (self.reachable.is_empty(), self.obstacle) {

@@ -114,6 +114,9 @@ impl Model for Bound {
             Property::<Self>::sometimes("the replacement writes", |_, state| {
                 state.world.has_spare_written()
             }),
+            Property::<Self>::sometimes("a sick sequencer is replaced", |_, state| {
+                state.world.has_replaced_sick_sequencer()
+            }),
             Property::<Self>::sometimes("a returning disk is retired", |_, state| {
                 state.world.judge.retirements > 0
             }),
@@ -129,7 +132,7 @@ fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
         .threads(cores)
         .finish_when(HasDiscoveries::AnyFailures)
         .spawn_dfs();
-    while shows_progress && !checker.is_done() && checker.discoveries().len() <= 3 {
+    while shows_progress && !checker.is_done() && checker.discoveries().len() <= 4 {
         std::thread::park_timeout(Duration::from_secs(10));
         eprintln!("{} states so far", checker.unique_state_count());
     }

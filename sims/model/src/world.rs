@@ -1,10 +1,9 @@
 //! Three machines and a replacement, each with the real [`Coordinator`], on a model of the ring.
 //!
-//! The ring is a queue for each machine, to which all messages of its partition are appended in one order. A change of the partitions drops
-//! what the queues hold, so members may have received different beginnings of that order. Nothing takes time: the clock only moves on when
-//! no machine has anything to do, which leaves a lease the least room.
+//! The ring only tells each machine who is in its groups. Datagrams reach the machines of the same partition, unless a fault says
+//! otherwise. Nothing takes time: the clock only moves on when no machine has anything to do, which leaves a lease the least room.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,8 @@ use ringwright_sims::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);
+/// The delay of a machine that limps. It is longer than a read lease, and makes the others choose another sequencer.
+const LIMP: Duration = Duration::from_millis(60);
 /// The rates of a slow and a fast clock, in thousandths of the true rate. Leases allow for a difference of 3 %.
 const RATES: [u32; 2] = [985, 1015];
 /// The place of the machine that replaces another.
@@ -35,21 +36,16 @@ pub(crate) enum Fault {
     /// The spare machine boots with an empty disk, and takes this machine's node id and its place in its ring. The old machine goes on
     /// alone, and a later partition may bring it back.
     Replace(usize),
-    /// The datagrams that go past the ring are lost until the next fault.
+    /// This machine is cut off until the next fault, and no ring notices.
+    Isolate(usize),
+    /// The datagrams to this machine take [`LIMP`] until the next fault.
+    Limp(usize),
+    /// All datagrams are lost until the next fault.
     LoseDatagrams,
-    /// Those datagrams wait until the next fault, and then arrive in reverse order.
+    /// All datagrams wait until the next fault, and then arrive twice, in reverse order.
     ReorderDatagrams,
     /// An operator removes a voter, or adds it again.
     ChangeVoters,
-}
-
-/// An event that all members of a ring get in the same order.
-#[derive(Clone, Debug, Hash)]
-enum Delivery {
-    /// The ring has broken.
-    Break,
-    Members(GroupName, BTreeSet<u32>),
-    Message(GroupName, u32, Bytes),
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -60,10 +56,10 @@ struct Host {
     rate: u32,
     /// The groups that it has joined.
     groups: BTreeSet<GroupName>,
-    /// What the ring has for it.
-    deliveries: VecDeque<Delivery>,
-    /// The datagrams that have arrived.
-    datagrams: VecDeque<Bytes>,
+    /// The changes of groups that the ring has for it, each with the new members.
+    deliveries: VecDeque<(GroupName, BTreeSet<u32>)>,
+    /// The datagrams on their way here, with the times at which they arrive.
+    datagrams: VecDeque<(Duration, Bytes)>,
 }
 
 impl Host {
@@ -78,12 +74,13 @@ impl Host {
     }
 
     fn deadline(&self) -> Option<Duration> {
-        self.coordinator.poll_timeout().map(|at| self.global(at))
+        let timeout = self.coordinator.poll_timeout().map(|at| self.global(at));
+        let arrivals = self.datagrams.iter().map(|it| it.0);
+        arrivals.chain(timeout).min()
     }
 
     fn has_work(&self, now: Duration) -> bool {
         !self.deliveries.is_empty()
-            || !self.datagrams.is_empty()
             || self.machine.has_work()
             || self.machine.disk_jobs() > 0
             || self.deadline().is_some_and(|at| at <= now)
@@ -180,7 +177,8 @@ impl World {
             Fault::ReorderDatagrams,
             Fault::ChangeVoters,
         ];
-        faults.extend((0..count).flat_map(|at| [Fault::Crash(at), Fault::Pause(at)]));
+        let kinds = [Fault::Crash, Fault::Pause, Fault::Isolate, Fault::Limp];
+        faults.extend((0..count).flat_map(|at| kinds.map(|kind| kind(at))));
         faults.extend((0..count).filter(|_| count == SPARE).map(Fault::Replace));
         for code in 0..=u8::MAX {
             let rings = [0, 2, 4, 6].map(|shift| code >> shift & 3);
@@ -211,9 +209,8 @@ impl World {
     /// Lets a fault happen. Each program then issues a command and a read.
     pub(crate) fn apply(&mut self, fault: Fault) {
         for (to, datagram) in std::mem::take(&mut self.held).into_iter().rev() {
-            Arc::make_mut(&mut self.hosts[to])
-                .datagrams
-                .push_back(datagram);
+            let copies = [(self.now, datagram.clone()), (self.now, datagram)];
+            Arc::make_mut(&mut self.hosts[to]).datagrams.extend(copies);
         }
         (self.fault, self.end) = (Some(fault), self.now + REACTION_TIME);
         match fault {
@@ -244,7 +241,11 @@ impl World {
                 };
                 Arc::make_mut(&mut self.hosts[1]).machine.operate(&command);
             }
-            Fault::Pause(_) | Fault::LoseDatagrams | Fault::ReorderDatagrams => {}
+            Fault::Pause(_)
+            | Fault::Isolate(_)
+            | Fault::Limp(_)
+            | Fault::LoseDatagrams
+            | Fault::ReorderDatagrams => {}
         }
         self.work();
     }
@@ -260,14 +261,9 @@ impl World {
     fn form_rings(&mut self, places: Vec<usize>) {
         for at in places {
             let groups = self.hosts[at].groups.iter();
-            let members: BTreeMap<_, _> = groups
-                .map(|group| (group.clone(), self.members(at, group)))
-                .collect();
-            let members = members
-                .into_iter()
-                .map(|(group, members)| Delivery::Members(group, members));
-            Arc::make_mut(&mut self.hosts[at]).deliveries =
-                [Delivery::Break].into_iter().chain(members).collect();
+            let members = groups.map(|group| (group.clone(), self.members(at, group)));
+            let members = members.collect();
+            Arc::make_mut(&mut self.hosts[at]).deliveries = members;
         }
     }
 
@@ -318,20 +314,15 @@ impl World {
                 .handle_input(local, input)
                 .expect("each replica is opened once");
         }
-        for delivery in host.deliveries.drain(..) {
-            match delivery {
-                Delivery::Break => coordinator.on_ring_break(local),
-                Delivery::Members(group, members) => {
-                    _ = coordinator.on_members(local, &group, members);
-                }
-                Delivery::Message(group, from, payload) => {
-                    _ = coordinator.on_message(local, &group, from, &payload);
-                }
+        for (group, members) in host.deliveries.drain(..) {
+            coordinator.on_members(local, &group, members);
+        }
+        host.datagrams.retain(|(arrival, datagram)| {
+            if *arrival <= now {
+                coordinator.on_datagram(local, datagram);
             }
-        }
-        for datagram in host.datagrams.drain(..) {
-            coordinator.on_datagram(local, &datagram);
-        }
+            *arrival > now
+        });
         coordinator.on_timeout(local);
         let (mut datagrams, mut requests, rate) = (Vec::new(), Vec::new(), host.rate);
         while let Some(output) = coordinator.poll_output(local) {
@@ -354,49 +345,50 @@ impl World {
             self.transmit(at, to, bytes);
         }
         for request in requests {
-            self.order(at, request);
+            self.change_group(at, request);
         }
     }
 
     fn transmit(&mut self, from: usize, to: u32, bytes: Bytes) {
         let mut mates = self.mates(from, self.rings).into_iter();
-        match (
-            mates.find(|at| self.hosts[*at].machine.node == to),
-            self.fault,
-        ) {
-            (None, _) | (_, Some(Fault::LoseDatagrams)) => {}
-            (Some(at), Some(Fault::ReorderDatagrams)) => self.held.push((at, bytes)),
-            (Some(at), _) => Arc::make_mut(&mut self.hosts[at])
-                .datagrams
-                .push_back(bytes),
-        }
+        let Some(at) = mates.find(|at| self.hosts[*at].machine.node == to) else {
+            return;
+        };
+        let delay = match self.fault {
+            Some(Fault::LoseDatagrams) => return,
+            Some(Fault::Isolate(cut)) if cut == from || cut == at => return,
+            Some(Fault::ReorderDatagrams) => return self.held.push((at, bytes)),
+            Some(Fault::Limp(slow)) if slow == at => LIMP,
+            _ => Duration::ZERO,
+        };
+        let host = Arc::make_mut(&mut self.hosts[at]);
+        host.datagrams.push_back((self.now + delay, bytes));
     }
 
-    /// Appends a machine's request to the order of its ring.
-    fn order(&mut self, from: usize, request: RingRequest) {
+    /// Tells the machines of a ring that one of them has joined or left a group.
+    fn change_group(&mut self, from: usize, request: RingRequest) {
+        let (RingRequest::Join(group) | RingRequest::Leave(group)) = request;
         let host = Arc::make_mut(&mut self.hosts[from]);
-        let (group, delivery) = match request {
-            RingRequest::Multicast(group, payload) => (
-                group.clone(),
-                Delivery::Message(group, host.machine.node, payload),
-            ),
-            RingRequest::Join(group) | RingRequest::Leave(group) => {
-                if !host.groups.remove(&group) {
-                    host.groups.insert(group.clone());
-                }
-                (
-                    group.clone(),
-                    Delivery::Members(group.clone(), self.members(from, &group)),
-                )
-            }
-        };
+        if !host.groups.remove(&group) {
+            host.groups.insert(group.clone());
+        }
+        let change = (group.clone(), self.members(from, &group));
         for at in self.mates(from, self.rings) {
             if self.hosts[at].groups.contains(&group) {
                 Arc::make_mut(&mut self.hosts[at])
                     .deliveries
-                    .push_back(delivery.clone());
+                    .push_back(change.clone());
             }
         }
+    }
+
+    /// Returns true if another machine has taken over the commands from one that limps or that the ring doesn't know to be gone.
+    pub(crate) fn has_replaced_sick_sequencer(&self) -> bool {
+        let (Some(Fault::Limp(0) | Fault::Isolate(0)), true) = (self.fault, self.boots == 3) else {
+            return false;
+        };
+        let status = self.hosts[1].coordinator.status(LEDGER);
+        self.rings == [0; 4] && status.is_some_and(|it| it.serves && it.sequencer != Some(1))
     }
 
     /// Returns true if the replacement has had a command acknowledged.

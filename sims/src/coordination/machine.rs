@@ -268,6 +268,18 @@ impl Machine {
         self.replicas.get(&id).map_or(0, |it| it.writes)
     }
 
+    /// Returns the number of the last read.
+    pub fn last_read(&self) -> u64 {
+        self.last_call
+    }
+
+    /// Returns true while a replica hasn't answered the read with this number.
+    pub fn is_reading(&self, id: ReplicaId, read: u64) -> bool {
+        self.replicas
+            .get(&id)
+            .is_some_and(|it| it.reads.contains_key(&read))
+    }
+
     /// Returns the next input for the node.
     pub fn take_input(&mut self) -> Option<Input> {
         self.inputs.pop_front()
@@ -303,7 +315,7 @@ impl Machine {
                 }
                 O::Diverged => judge.on_divergence(self.number),
                 O::Failed(..) | O::Differs { .. } => panic!("{output:?}"),
-                O::Voters(_) | O::Unrelated(_) | O::Send(_) | O::SendDirect(_) => {}
+                O::Voters(_) | O::Unrelated(_) | O::Send { .. } => {}
             },
             Output::SaveRegistry(registry) => {
                 self.disk_jobs

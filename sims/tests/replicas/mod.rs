@@ -6,6 +6,7 @@ mod handles;
 mod identity;
 mod own_store;
 mod service;
+mod sick;
 mod stateful_set;
 
 use std::cell::{Cell, RefCell};

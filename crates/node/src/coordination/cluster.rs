@@ -304,9 +304,9 @@ impl Cluster {
         if instance.follows_cluster {
             replica.set_first_voters(now, &self.voters);
             // While this node may have missed a change, it would undo that change.
-            replica.follow_voters(self.view.is_current.then_some(&self.voters));
+            replica.follow_voters(now, self.view.is_current.then_some(&self.voters));
             for change in &instance.calls.changes {
-                replica.change_voter(change.node, change.votes);
+                replica.change_voter(now, change.node, change.votes);
             }
         }
         if let Some(record) = self.view.registry.replicas().get(&instance.name) {
@@ -355,6 +355,7 @@ impl Cluster {
         self.take_outputs(outbox);
         let before = registry.replica.last_command();
         let has_new_consent = registry.replica.set_consent(now, self.founding.consent());
+        let has_new_doubts = registry.replica.set_overdue(self.member.overdue(now));
         if self.view.is_current {
             let voters = registry.replica.voters().nodes();
             tell_forced_voters(registry, |force| force.voters == voters);
@@ -374,7 +375,7 @@ impl Cluster {
             self.leaves_at,
         ];
         self.due = times.into_iter().flatten().min();
-        has_new_consent || registry.replica.last_command() > before
+        has_new_consent || has_new_doubts || registry.replica.last_command() > before
     }
 
     fn commands(&mut self, now: Duration) -> Vec<Command> {

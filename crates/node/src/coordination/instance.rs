@@ -6,13 +6,12 @@ use alloc::vec::Vec;
 use core::mem::replace;
 use core::time::Duration;
 
-use bytes::Bytes;
 use ringwright_map::VecMap;
 use ringwright_replica::{self as replica, Fence, Obstacle, Replica, Trust};
 
 use super::calls::{Calls, Change, Force};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
-use super::wire::{self, Reassembly, Topic};
+use super::wire::Topic;
 use crate::GroupName;
 
 /// How long a replica must be unable to begin a term before the reason, an [`Obstacle`], is reported. After each change of the members, a
@@ -28,7 +27,7 @@ pub(super) type Fences = VecMap<u64, Fence>;
 pub(super) struct Outbox {
     /// For the caller.
     pub(super) outputs: VecDeque<Output>,
-    /// For the ring. It is bounded by the callers' limit on pending commands, and emptied of messages when the ring breaks.
+    /// For the ring. It has one request for each replica that is opened or closed.
     pub(super) ring: VecDeque<RingRequest>,
 }
 
@@ -42,7 +41,7 @@ pub(super) struct Instance {
     id: ReplicaId,
     /// The replica's name, which is the same on all nodes.
     pub(super) name: String,
-    /// The process group that orders its messages.
+    /// The process group whose members run the replica.
     pub(super) group: GroupName,
     /// The protocol.
     pub(super) replica: Replica,
@@ -52,8 +51,8 @@ pub(super) struct Instance {
     pub(super) members: BTreeSet<u32>,
     /// When `members` last changed.
     pub(super) members_since: Duration,
-    /// The parts of long messages.
-    reassembly: Reassembly,
+    /// The beginning of each of its datagrams.
+    header: Vec<u8>,
     /// The calls that wait.
     pub(super) calls: Calls,
     /// The highest token whose fence was sent.
@@ -76,7 +75,8 @@ pub(super) struct Instance {
 
 impl Instance {
     pub(super) fn new(now: Duration, me: u32, id: ReplicaId, group: GroupName, open: Open) -> Self {
-        let replica = Replica::new(open.config.with_direct(true), open.log, now);
+        let replica = Replica::new(open.config, open.log, now);
+        let header = postcard::to_extend(&(me, group.as_bytes()), Topic::Replicas.header());
         Self {
             me,
             id,
@@ -87,7 +87,7 @@ impl Instance {
             follows_cluster: open.follows_cluster,
             members: BTreeSet::new(),
             members_since: now,
-            reassembly: Reassembly::default(),
+            header: header.expect("serialization to a vector never fails"),
             calls: Calls::new(open.timeout),
             fence_token: 0,
             fence_command: 0,
@@ -99,28 +99,20 @@ impl Instance {
         }
     }
 
-    /// The ring has broken, or the group has changed. The members drop the messages that they have begun to receive.
-    pub(super) fn on_break(&mut self, now: Duration) {
-        self.replica.on_break();
-        self.reassembly = Reassembly::default();
-        self.obstacle_at = Some(now + OBSTACLE_TIME);
-    }
-
     pub(super) fn on_members(&mut self, now: Duration, members: BTreeSet<u32>) {
-        self.on_break(now);
+        self.obstacle_at = Some(now + OBSTACLE_TIME);
         self.replica.on_members(now, &members);
         if replace(&mut self.members, members) != self.members {
             self.members_since = now;
         }
     }
 
-    pub(super) fn on_message(&mut self, now: Duration, from: u32, payload: &Bytes) {
-        if let Some(message) = self.reassembly.push(from, payload) {
-            self.replica.on_message(now, from, &message);
-        }
+    /// Handles the datagram of another node's replica. Returns false if it can't be decoded.
+    pub(super) fn on_datagram(&mut self, now: Duration, from: u32, datagram: &[u8]) -> bool {
         if !self.serves {
             self.obstacle_at.get_or_insert(now + OBSTACLE_TIME);
         }
+        self.replica.on_datagram(now, from, datagram)
     }
 
     pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) {
@@ -169,11 +161,11 @@ impl Instance {
                     node,
                     votes,
                 };
-                let result = self.change_voter(change);
+                let result = self.change_voter(now, change);
                 self.refuse(call, result, outbox);
             }
             ReplicaInput::Force { call, voters } => {
-                let result = self.force(call, deadline, voters);
+                let result = self.force(now, call, voters);
                 self.refuse(call, result, outbox);
             }
             ReplicaInput::Backup => {
@@ -217,27 +209,22 @@ impl Instance {
         }
     }
 
-    fn change_voter(&mut self, change: Change) -> Result<(), Refusal> {
+    fn change_voter(&mut self, now: Duration, change: Change) -> Result<(), Refusal> {
         if !change.votes && self.replica.voters().nodes() == [change.node].into() {
             return Err(Refusal::NoVoter);
         }
-        self.replica.change_voter(change.node, change.votes);
+        self.replica.change_voter(now, change.node, change.votes);
         self.calls.changes.push(change);
         Ok(())
     }
 
-    fn force(
-        &mut self,
-        call: u64,
-        deadline: Duration,
-        voters: BTreeSet<u32>,
-    ) -> Result<(), Refusal> {
-        let status = self.replica.status();
+    fn force(&mut self, now: Duration, call: u64, voters: BTreeSet<u32>) -> Result<(), Refusal> {
+        let (status, deadline) = (self.replica.status(), self.calls.deadline_from(now));
         if status.obstacle.is_none() {
             return Err(Refusal::HasMajority);
         }
         self.await_forced(call, deadline, voters.clone(), &status.voters)?;
-        self.replica.force(voters);
+        self.replica.force(now, voters);
         Ok(())
     }
 
@@ -266,25 +253,24 @@ impl Instance {
         Ok(())
     }
 
-    /// Returns the replica's next output that isn't a message. Messages go to the outbox.
+    /// Returns the replica's next output that isn't a datagram. Datagrams go to the outbox.
     pub(super) fn poll_output(
         &mut self,
         now: Duration,
         outbox: &mut Outbox,
     ) -> Option<replica::Output> {
         loop {
-            let Some(output) = self.replica.poll_output() else {
+            let Some(output) = self.replica.poll_output(now) else {
                 if self.start_reads(now) {
                     continue;
                 }
                 return None;
             };
             match output {
-                replica::Output::Send(message) => wire::split(message, |payload| {
-                    let request = RingRequest::Multicast(self.group.clone(), payload);
-                    outbox.ring.push_back(request);
-                }),
-                replica::Output::SendDirect(message) => self.send_direct(&message, outbox),
+                replica::Output::Send { to, bytes } => {
+                    let bytes = [&self.header[..], &bytes].concat().into();
+                    outbox.outputs.push_back(Output::Transmit { to, bytes });
+                }
                 replica::Output::Read(call) => {
                     let reads = &mut self.calls.reads;
                     // The read may have timed out meanwhile.
@@ -311,16 +297,6 @@ impl Instance {
         }
     }
 
-    fn send_direct(&self, message: &[u8], outbox: &mut Outbox) {
-        let head = postcard::to_extend(&(self.me, self.group.as_bytes()), Topic::Replicas.header());
-        let head = head.expect("serialization to a vector never fails");
-        let bytes = Bytes::from([&head, message].concat());
-        for &to in self.members.iter().filter(|node| **node != self.me) {
-            let bytes = bytes.clone();
-            outbox.outputs.push_back(Output::Transmit { to, bytes });
-        }
-    }
-
     /// Passes on the reads that have waited for this node's fences. Returns true if there were any.
     fn start_reads(&mut self, now: Duration) -> bool {
         let calls = &mut self.calls;
@@ -337,10 +313,11 @@ impl Instance {
     }
 
     /// Answers the calls that only waited for the replica's condition, and finds the next deadline. Call this after its last output.
-    pub(super) fn settle(&mut self, outbox: &mut Outbox) {
+    pub(super) fn settle(&mut self, now: Duration, outbox: &mut Outbox) {
         let serves = self.replica.serves();
         if replace(&mut self.serves, serves) != serves {
             self.report(Report::Serves(serves), outbox);
+            self.obstacle_at = Some(now + OBSTACLE_TIME);
         }
         if serves {
             (self.is_damaged, self.obstacle, self.obstacle_at) = (false, None, None);

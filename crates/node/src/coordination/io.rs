@@ -288,6 +288,4 @@ pub enum RingRequest {
     Join(GroupName),
     /// Leave a replica's group.
     Leave(GroupName),
-    /// Send a message to a replica's group, including this node.
-    Multicast(GroupName, Bytes),
 }

@@ -3,7 +3,7 @@
 //! Joins the ring with replicated state, the registry of voters, and the leases of leaders and shards.
 //!
 //! ```text
-//!            ordered messages              commands              offers, leases
+//!                members                   commands              offers, leases
 //!   ring ◄─────────────────────► replica ◄──────────► registry ◄──────────────► the program's leaderships and shards
 //!     ▲                        of the registry           │ voters, creations, fences
 //!     └────────────────────────► the program's replicas ◄┘──── batches of commands ───► the program's states
@@ -25,7 +25,6 @@ use alloc::sync::Arc;
 use core::mem::take;
 use core::time::Duration;
 
-use bytes::Bytes;
 pub use ringwright_cluster as registry;
 use ringwright_map::VecMap;
 pub use ringwright_replica as replica;
@@ -177,7 +176,6 @@ impl Coordinator {
             return;
         };
         self.groups.remove(&group);
-        self.drop_messages(Some(&group));
         self.outbox.ring.push_back(RingRequest::Leave(group));
         if let Some(cluster) = self.cluster.take_if(|_| id == ReplicaId::REGISTRY) {
             cluster.end(&mut self.outbox);
@@ -189,13 +187,6 @@ impl Coordinator {
         let output = Output::Replica(id, replica::Output::Stop(why));
         self.outbox.outputs.push_back(output);
         self.close(id);
-    }
-
-    /// Drops the messages that the ring hasn't taken yet, of one group or of all. A replica sends again what the next term needs.
-    fn drop_messages(&mut self, only: Option<&GroupName>) {
-        self.outbox.ring.retain(|request| {
-            !matches!(request, RingRequest::Multicast(group, _) if only.is_none_or(|it| it == group))
-        });
     }
 
     fn on_replica_input(&mut self, now: Duration, id: ReplicaId, input: ReplicaInput) {
@@ -254,10 +245,10 @@ impl Coordinator {
         }
         let content = Topic::Replicas.content(datagram)?;
         let ((from, group), message) = postcard::take_from_bytes::<(u32, &[u8])>(content).ok()?;
-        if let Some(instance) = self.touch(&GroupName::new(group).ok()?) {
-            instance.replica.on_direct(now, from, message);
-        }
-        Some(())
+        let instance = self.touch(&GroupName::new(group).ok()?);
+        instance
+            .is_none_or(|it| it.on_datagram(now, from, message))
+            .then_some(())
     }
 
     /// Returns the replica of a group, which may have outputs afterwards.
@@ -265,15 +256,6 @@ impl Coordinator {
         let id = *self.groups.get(group)?;
         self.touched.insert(id);
         self.replicas.get_mut(&id)
-    }
-
-    /// The ring has broken: its transitional configuration begins.
-    pub fn on_ring_break(&mut self, now: Duration) {
-        self.drop_messages(None);
-        for (id, instance) in &mut self.replicas {
-            instance.on_break(now);
-            self.touched.insert(*id);
-        }
     }
 
     /// A new ring is synchronised. The groups that have changed with it have got [`Coordinator::on_members`] before.
@@ -286,26 +268,8 @@ impl Coordinator {
 
     /// These nodes are in a group now. Returns false if the group belongs to none of the replicas.
     pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
-        let Some(instance) = self.touch(group) else {
-            return false;
-        };
-        instance.on_members(now, members);
-        self.drop_messages(Some(group));
-        true
-    }
-
-    /// The ring delivers a message of a node. Returns false if the group belongs to none of the replicas.
-    pub fn on_message(
-        &mut self,
-        now: Duration,
-        group: &GroupName,
-        from: u32,
-        payload: &Bytes,
-    ) -> bool {
         let instance = self.touch(group);
-        instance
-            .map(|it| it.on_message(now, from, payload))
-            .is_some()
+        instance.map(|it| it.on_members(now, members)).is_some()
     }
 
     /// Sets the shortest lease that this process asks for.
@@ -407,7 +371,7 @@ impl Coordinator {
                 }
             }
         }
-        instance.settle(outbox);
+        instance.settle(now, outbox);
         let Some(cluster) = &mut self.cluster else {
             return;
         };

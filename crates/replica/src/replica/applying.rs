@@ -12,7 +12,7 @@ use core::time::Duration;
 use super::{Phase, Replica};
 use crate::apply::{Applied, Apply};
 use crate::log::{Entry, EntryKind, File, Log, Snapshot, Trust, length};
-use crate::message::TermMessage;
+use crate::message::Request;
 use crate::output::{Culprit, Output};
 use crate::sessions::Sessions;
 use crate::{Failure, State};
@@ -180,6 +180,7 @@ impl Replica {
     /// # Panics
     /// If no batch is away.
     pub fn on_applied(&mut self, now: Duration, batch: Applied) {
+        self.now = now;
         let own = self.own_commands();
         let applier = &mut self.applier;
         assert!(take(&mut applier.is_applying), "no batch is away");
@@ -200,8 +201,7 @@ impl Replica {
                 self.on_failure(now, &culprit, failure);
             }
         }
-        self.on_committed(0);
-        self.advance(now);
+        self.advance();
     }
 
     fn on_failure(&mut self, now: Duration, culprit: &Culprit, failure: Failure) {
@@ -219,21 +219,34 @@ impl Replica {
         if is_new && !self.config.has_own_store {
             self.load();
         }
+        self.report_panic(culprit.index);
+    }
+
+    /// Tells the sequencer that the command with this index has panicked here.
+    pub(super) fn report_panic(&mut self, index: u64) {
         if let Phase::Following(following) = &mut self.phase
-            && core::mem::replace(&mut following.reported_panic, culprit.index) != culprit.index
+            && core::mem::replace(&mut following.reported_panic, index) != index
         {
-            self.send_in_term(TermMessage::Panicked(culprit.index));
+            following.probes.request();
+            self.request(Request::Panicked(index));
         }
     }
 
+    /// Counts a member's panic, as the sequencer.
     pub(super) fn on_panicked(&mut self, from: u32, index: u64) {
-        let Phase::Following(following) = &mut self.phase else {
+        let Some(following) = self.phase.following_mut() else {
             return;
         };
-        following.panicked.insert(from, index);
-        let agrees = |node| following.panicked.get(&node) == Some(&index);
-        if following.is_majority(&self.voters, agrees) {
-            following.panicked.retain(|_, at| *at != index);
+        let Some(sequencer) = &mut following.sequencing else {
+            return;
+        };
+        sequencer.panicked.insert(from, index);
+        let agrees = |node, disk| {
+            sequencer.panicked.get(&node) == Some(&index)
+                && following.stored.get(&node).is_some_and(|it| it.0 == disk)
+        };
+        if self.voters.is_majority(agrees) {
+            sequencer.panicked.retain(|_, at| *at != index);
             self.append(EntryKind::Skip(index));
         }
     }
@@ -255,7 +268,7 @@ impl Replica {
     /// # Panics
     /// If a batch of commands is still away.
     pub fn on_loaded(&mut self, now: Duration, is_loaded: bool) {
-        self.applier.is_loading = false;
+        (self.now, self.applier.is_loading) = (now, false);
         if is_loaded && self.log.base.is_some() {
             self.applier.is_void = false;
             self.applier.end_stall();
@@ -267,32 +280,27 @@ impl Replica {
         } else {
             self.lose_state();
         }
-        self.advance(now);
+        self.advance();
     }
 
     /// The state has entries that aren't in the agreed log.
     pub(super) fn diverge(&mut self) {
         self.outputs.push_back(Output::Diverged);
-        self.lose_state();
         self.begin_session();
+        self.lose_state();
     }
 
     fn lose_state(&mut self) {
         self.log.trust = Trust::Damaged;
         self.drop_log();
         (self.applier.is_void, self.applier.stall) = (true, None);
-        self.leases.end();
-        self.fetching.on_break();
-        if let Phase::Following(following) = &mut self.phase {
-            (following.is_matched, following.saved) = (false, 0);
-            following.lost = following.lost.max(following.reported);
-            if following.reported > 0 {
-                self.send_in_term(TermMessage::LogLost);
-            }
-        }
         // The entries that are still being written are lost too, so they must not be acknowledged.
         for save in &mut self.saves.pending {
             save.stores = None;
+        }
+        // The new hello voids this member's reports, and its part in a vote.
+        if !self.has_stopped && !self.members.is_empty() {
+            self.discover();
         }
     }
 
@@ -388,7 +396,7 @@ impl Replica {
     /// An [`Output::Compact`] is done, and its file durable if it needed one. After an error it is repeated.
     pub fn on_compacted<E>(&mut self, now: Duration, result: Result<Option<File>, E>) {
         let waiting = take(&mut self.applier.waiting);
-        self.applier.is_compacting = false;
+        (self.now, self.applier.is_compacting) = (now, false);
         match (self.applier.compacted.take(), result) {
             (Some(mut snapshot), Ok(file)) => {
                 snapshot.file = file;
@@ -418,7 +426,7 @@ impl Replica {
                 self.applier.compact_at = result.is_err().then_some(now + pause);
             }
         }
-        self.advance(now);
+        self.advance();
     }
 
     pub(super) fn apply_timeout(&self) -> Option<Duration> {

@@ -1,7 +1,6 @@
 //! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its *donor*.
 //!
-//! The ring carries these bytes to all members, so they come in small parts, one at a time, with room for commands between them. A
-//! snapshot that was begun is resumed in later terms.
+//! The bytes come in parts, one at a time, with room for commands between them. A snapshot that was begun is resumed in later terms.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -22,8 +21,10 @@ const WAIT: (Duration, Duration) = (Duration::from_millis(4), Duration::from_mil
 /// While commands arrive, and for this long after the last one, each part is followed by a pause of [`REST`] times its duration.
 const BUSY: Duration = Duration::from_millis(250);
 const REST: u32 = 2;
-/// Parts of an idle ring are this many times as long.
+/// While no commands arrive, parts are this many times as long.
 const IDLE_FACTOR: usize = 8;
+/// A donor doesn't answer while this many bytes wait in its stream.
+const BACKLOG_MAX: usize = 1 << 20;
 
 /// This member's requests to its donor.
 #[derive(Clone, Debug, Default, Hash)]
@@ -60,7 +61,7 @@ impl Download {
 
 impl Fetching {
     /// The term has ended, so no answer will come.
-    pub(super) fn on_break(&mut self) {
+    pub(super) fn on_term_end(&mut self) {
         (self.asked, self.due) = (None, Duration::ZERO);
     }
 
@@ -92,7 +93,8 @@ impl Replica {
     }
 
     /// Asks for the next part if it is due.
-    pub(super) fn fetch(&mut self, now: Duration) {
+    pub(super) fn fetch(&mut self) {
+        let now = self.now;
         if self.fetch_timeout().is_none_or(|due| now < due) {
             return;
         }
@@ -107,18 +109,14 @@ impl Replica {
         };
         let is_left_behind = self.is_left_behind();
         let fetch = Fetch {
-            donor,
-            ends: if is_left_behind {
-                Vec::new()
+            admission: self.phase.following().map_or(0, |it| it.admission),
+            ends: self.log.ends(),
+            snapshot_after: is_left_behind.then(|| self.log.last().index),
+            until: if is_left_behind {
+                self.tail.end().index
             } else {
-                self.log.ends()
+                self.tail.before().index
             },
-            after: if is_left_behind {
-                self.log.last().index
-            } else {
-                0
-            },
-            until: self.tail.before().index,
             begun: self
                 .fetching
                 .download
@@ -126,10 +124,13 @@ impl Replica {
                 .map(|it| (it.file, it.offset)),
             bytes: self.config.part_bytes * factor,
         };
-        self.send_in_term(TermMessage::Fetch(fetch));
+        // A sequencer that is behind may know of no donor yet.
+        if donor != self.config.me {
+            self.send_in_term(donor, TermMessage::Fetch(fetch));
+        }
     }
 
-    /// Chooses a member that has the entries: the same as before unless it has failed, and if possible one that isn't newer.
+    /// Chooses a member that has the entries: the same as before unless it has failed, and if possible one whose version isn't newer.
     fn donor(&self) -> u32 {
         let Phase::Following(following) = &self.phase else {
             return self.config.me;
@@ -137,7 +138,7 @@ impl Replica {
         let needed = self.tail.before().index.max(following.first);
         let has_all =
             |node: &&u32| following.stored_by(**node) >= needed && **node != self.config.me;
-        let mut donors: Vec<u32> = self.members.iter().filter(has_all).copied().collect();
+        let mut donors: Vec<u32> = following.members.iter().filter(has_all).copied().collect();
         let is_readable = |node: &u32| {
             self.hellos
                 .get(node)
@@ -154,7 +155,7 @@ impl Replica {
             .values()
             .any(|it| it.version > self.config.version)
         {
-            let older = self
+            let older = following
                 .members
                 .iter()
                 .copied()
@@ -163,9 +164,18 @@ impl Replica {
                 .filter(|it| !it.is_empty())
                 .unwrap_or(donors);
         }
-        let last = self.fetching.donor.filter(|it| self.members.contains(it));
+        let last = self
+            .fetching
+            .donor
+            .filter(|it| following.members.contains(it));
         let has_begun = self.fetching.download.is_some() && self.fetching.wait < WAIT.1;
+        let is_first_choice =
+            !has_begun && self.fetching.failures == 0 && self.fetching.wait < WAIT.1;
         match last {
+            // Any other member may be sick. A sick sequencer would have been replaced.
+            _ if is_first_choice && donors.contains(&following.sequencer) => {
+                Some(following.sequencer)
+            }
             Some(last)
                 if self.fetching.asked.is_none() && (has_begun || donors.contains(&last)) =>
             {
@@ -177,7 +187,7 @@ impl Replica {
                 .or(donors.first())
                 .copied(),
         }
-        .unwrap_or(following.proposer)
+        .unwrap_or(following.sequencer)
     }
 
     /// Answers a member that is behind.
@@ -185,16 +195,19 @@ impl Replica {
         let Phase::Following(following) = &self.phase else {
             return;
         };
-        if fetch.donor != self.config.me || to == self.config.me {
+        // The member has lost its patience, and the last answer is still on its way.
+        if self.links.backlog(to).is_some_and(|it| it > BACKLOG_MAX) {
             return;
         }
         if !following.is_matched
             || self.log.base.is_none()
             || self.log.last().index + 1 < following.first
         {
-            return self.send_in_term(TermMessage::Wait(to));
+            return self.send_in_term(to, TermMessage::Wait);
         }
-        let Some(after) = self.log.shared(&fetch.ends) else {
+        // A state that waits in front of a command yields no snapshot. The entries may have the order to skip the other member's command.
+        let has_use_for_entries = fetch.snapshot_after.is_none() || self.applier.stall.is_some();
+        let Some(after) = self.log.shared(&fetch.ends).filter(|_| has_use_for_entries) else {
             return self.lend(to, fetch);
         };
         self.lent.remove(&to);
@@ -207,8 +220,19 @@ impl Replica {
                 bytes += entry.size();
                 fits
             });
-        let entries = entries.cloned().collect();
-        self.send_in_term(TermMessage::Entries { to, after, entries });
+        let (admission, entries) = (fetch.admission, entries.cloned().collect::<Vec<_>>());
+        // Each member has its own stream from the sequencer, so this one may be behind the member that asks.
+        if entries.is_empty() && (after.index < fetch.until || fetch.snapshot_after.is_some()) {
+            return self.send_in_term(to, TermMessage::Wait);
+        }
+        self.send_in_term(
+            to,
+            TermMessage::Entries {
+                admission,
+                after,
+                entries,
+            },
+        );
     }
 
     /// Sends the next part of a snapshot, which stays here until the other member has all of it.
@@ -224,7 +248,8 @@ impl Replica {
             .begun
             .and_then(|(file, offset)| Some((known().find(|it| it.file == Some(file))?, offset)));
         let is_useful = |it: &&Snapshot| {
-            it.file.is_some() && it.last.index >= self.log.covered().max(fetch.after)
+            it.file.is_some()
+                && it.last.index >= self.log.covered().max(fetch.snapshot_after.unwrap_or(0))
         };
         let chosen = begun.or_else(|| Some((known().find(is_useful)?, 0)));
         let Some((
@@ -237,7 +262,7 @@ impl Replica {
             self.applier.borrowers.insert(to);
             // If no snapshot can be made here, silence makes that member ask another.
             if !self.applier.has_failed_to_compact() {
-                self.send_in_term(TermMessage::Wait(to));
+                self.send_in_term(to, TermMessage::Wait);
             }
             return;
         };
@@ -268,13 +293,15 @@ impl Replica {
             snapshot,
             ..
         } = part;
-        self.send(&Message::Part {
+        self.send(
             to,
-            snapshot,
-            file,
-            offset,
-            bytes,
-        });
+            &Message::Part {
+                snapshot,
+                file,
+                offset,
+                bytes,
+            },
+        );
     }
 
     /// A snapshot's bytes no longer have their checksum, or can't be read. Another one is made from the state.
@@ -283,15 +310,17 @@ impl Replica {
         self.damaged = Some(file).filter(|_| self.log.file() == Some(file));
     }
 
-    pub(super) fn on_wait(&mut self, now: Duration) {
-        let fetching = &mut self.fetching;
+    pub(super) fn on_wait(&mut self) {
+        let (now, fetching) = (self.now, &mut self.fetching);
         fetching.wait = (fetching.wait * 2).clamp(WAIT.0, WAIT.1);
         (fetching.asked, fetching.due) = (None, now + fetching.wait);
     }
 
-    pub(super) fn on_entries(&mut self, now: Duration, after: Position, entries: Vec<Entry>) {
-        let committed = self.known_committed();
-        let Phase::Following(following) = &mut self.phase else {
+    pub(super) fn on_entries(&mut self, admission: u64, after: Position, entries: Vec<Entry>) {
+        let (now, committed) = (self.now, self.known_committed());
+        // An answer from before this admission refers to a log that may have changed since.
+        let following = self.phase.following_mut();
+        let Some(following) = following.filter(|it| it.admission == admission) else {
             return;
         };
         if following.is_matched && (after != self.log.last() || entries.is_empty()) {
@@ -321,7 +350,6 @@ impl Replica {
 
     pub(super) fn on_part(
         &mut self,
-        now: Duration,
         from: u32,
         snapshot: Option<Snapshot>,
         (file, offset): (File, u64),
@@ -346,7 +374,7 @@ impl Replica {
             && offset + bytes.len() as u64 <= file.len
         {
             (download.offset, download.is_writing) = (offset + bytes.len() as u64, true);
-            self.fetching.on_answer(now);
+            self.fetching.on_answer(self.now);
             self.outputs.push_back(Output::WritePart {
                 file,
                 offset,
@@ -365,11 +393,13 @@ impl Replica {
                     (None, Some(now), now + TIMEOUT);
             }
         }
-        self.advance(now);
+        self.now = now;
+        self.advance();
     }
 
     /// Makes a snapshot that has arrived the base of the log.
     pub(super) fn install(&mut self) {
+        let committed = self.known_committed();
         let Phase::Following(following) = &mut self.phase else {
             return;
         };
@@ -385,15 +415,14 @@ impl Replica {
         let is_known = self.log.contains(last)
             || following.is_matched && self.log.base.is_some() && own.index >= last.index;
         let is_past_stall = self.applier.stall.is_some() && last.index > self.applier.applied;
-        if is_known && !is_past_stall || last > self.tail.end() {
+        if is_known && !is_past_stall || last.term > following.term {
             return;
         }
-        if !is_known && last.index < self.known_committed() {
-            self.diverge();
+        if !is_known && last.index < committed {
+            return self.diverge();
         }
-        if let Phase::Following(following) = &mut self.phase {
-            following.is_matched = true;
-        }
+        // A log that has the snapshot's last entry keeps its later entries, and these may not be the term's.
+        following.is_matched |= !self.log.contains(last);
         self.rebase(Some(snapshot));
         self.load();
     }

@@ -5,10 +5,12 @@ use alloc::vec::Vec;
 use core::mem::take;
 
 use super::{Phase, Replica};
+use crate::Failure;
 use crate::apply::OwnCommands;
 use crate::batch::{self, Batch, Fence};
+use crate::following::Following;
 use crate::log::length;
-use crate::message::Message;
+use crate::message::Request;
 use crate::output::Output;
 use crate::sessions::Answer;
 
@@ -35,6 +37,8 @@ pub(super) struct Commands {
     first: u64,
     /// The encoded payloads of the next batch.
     payloads: Vec<u8>,
+    /// True if a batch was sent since the last [`Replica::send_commands_if_room`].
+    is_unannounced: bool,
 }
 
 impl Commands {
@@ -61,7 +65,7 @@ impl Commands {
 
 impl Replica {
     /// Issues a command. Returns its number, under which it is answered once it is committed. Numbers are consecutive, from 1. The
-    /// command is resent after each change of membership, but applied only once.
+    /// command is resent in each new term, but applied only once.
     pub fn command(&mut self, payload: Vec<u8>) -> u64 {
         self.issue_command(Some(payload))
     }
@@ -139,6 +143,14 @@ impl Replica {
         };
     }
 
+    /// Repeats what the sequencer has to know from this member, after a new admission.
+    pub(super) fn resume_requests(&mut self) {
+        self.resume_commands();
+        if let Some((culprit, Failure::Panicked)) = &self.applier.stall {
+            self.report_panic(culprit.index);
+        }
+    }
+
     /// Sends the pending commands, and later ones at once, unless this member still waits for its node's vote.
     pub(super) fn resume_commands(&mut self) {
         let me = self.config.me;
@@ -170,8 +182,21 @@ impl Replica {
         }
     }
 
+    /// Like [`Replica::send_commands`], unless the stream to the sequencer is full: more commands share the message then. Returns true if
+    /// any commands were sent since the last call.
+    pub(super) fn send_commands_if_room(&mut self) -> bool {
+        let has_room =
+            |it: &Following| it.sequencing.is_some() || self.links.has_room(it.sequencer);
+        let is_due =
+            !self.commands.payloads.is_empty() && self.phase.following().is_some_and(has_room);
+        if is_due {
+            self.send_commands();
+        }
+        take(&mut self.commands.is_unannounced)
+    }
+
     /// Sends the commands issued since the last message.
-    pub(super) fn send_commands(&mut self) {
+    fn send_commands(&mut self) {
         let commands = &mut self.commands;
         if !commands.payloads.is_empty() {
             let batch = Batch {
@@ -181,7 +206,11 @@ impl Replica {
                 awaited: commands.awaited().min(commands.first),
                 payloads: take(&mut commands.payloads).into(),
             };
-            self.send(&Message::Commands(self.log.history, batch));
+            commands.is_unannounced = true;
+            if let Some(following) = self.phase.following_mut() {
+                following.probes.on_call(true);
+            }
+            self.request(Request::Commands(batch));
         }
     }
 }

@@ -12,7 +12,7 @@ use ringwright_map::VecMap;
 use super::Replica;
 use crate::apply::Effect;
 use crate::log::length;
-use crate::message::{Digests, TermMessage};
+use crate::message::{Digests, Signal, SignalKind};
 use crate::output::{Culprit, Output};
 
 /// Time from a command to the message with its digest.
@@ -132,13 +132,15 @@ impl Replica {
             state,
         };
         recent.sent = recent.index;
-        // While commands keep coming, a lost message has successors, and one on the ring would interrupt their sender.
-        let is_busy = self.fetching.commands_at.is_some_and(|at| now < at + DELAY);
-        if is_busy && self.may_bypass_ring(now) {
-            self.on_digests(self.config.me, &digests);
-            self.send_direct(TermMessage::Digests(digests));
-        } else {
-            self.send_in_term(TermMessage::Digests(digests));
+        self.on_digests(self.config.me, &digests);
+        let Some(following) = self.phase.following() else {
+            return;
+        };
+        // Digests that are lost aren't repeated. The next commands bring new ones.
+        for &to in following.members.iter().filter(|it| **it != self.config.me) {
+            let (term, kind) = (following.term, SignalKind::Digests(digests.clone()));
+            self.links
+                .signal(now, to, Signal { term, kind }, &mut self.outputs);
         }
     }
 

@@ -1,12 +1,11 @@
-//! The replica's state machine: handles messages, membership changes and stored records, and returns what to send, store and answer.
+//! The replica's state machine: handles datagrams, membership changes and stored records, and returns what to send, store and answer.
 
 mod applying;
 mod catching_up;
 mod commands;
 mod digests;
-mod invariants;
 mod reads;
-mod reports;
+mod sequencing;
 mod status;
 mod terms;
 mod voters;
@@ -21,11 +20,13 @@ use ringwright_map::VecMap;
 
 use crate::Config;
 use crate::election::Ballot;
-use crate::following::{Following, Tail};
-use crate::lease::Leases;
-use crate::log::{Change, Entry, EntryKind, File, Log, Record, Snapshot, Term, Trust, length};
+use crate::following::Following;
+use crate::links::Links;
+use crate::log::{Change, File, Log, Record, Snapshot, Term, Trust, length};
 use crate::message::{Hello, Message, TermMessage};
 use crate::output::{Output, Stop};
+use crate::probes::Damping;
+use crate::tail::Tail;
 use crate::voter::{DiskId, Voters};
 use applying::Applier;
 pub use applying::Compaction;
@@ -37,17 +38,35 @@ use terms::Discovery;
 
 /// The log of a replica whose state can't keep up takes this many buffers more than usual.
 const UNAPPLIED_BUFFERS: usize = 8;
+/// A stream in which this many bytes wait is begun anew in place of another hello.
+const BACKLOG_MAX: usize = 16 << 20;
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
-    /// The ring has just broken, or this member isn't in the group.
+    /// This member hasn't been in the group yet, or has stopped.
     Detached,
     /// The members exchange hellos.
     Discovering(Discovery),
     /// A member has proposed a term.
     Voting(Box<Ballot>),
     Following(Box<Following>),
+}
+
+impl Phase {
+    fn following(&self) -> Option<&Following> {
+        match self {
+            Self::Following(following) => Some(following),
+            _ => None,
+        }
+    }
+
+    fn following_mut(&mut self) -> Option<&mut Following> {
+        match self {
+            Self::Following(following) => Some(following),
+            _ => None,
+        }
+    }
 }
 
 /// The records that are being stored.
@@ -60,11 +79,16 @@ struct Saves {
     pending: VecDeque<Save>,
     /// The size of the entries in them.
     bytes: usize,
+    /// How long the last record took to be stored.
+    sync_time: Duration,
 }
 
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Save {
+    /// When it was issued.
+    at: Duration,
+    /// The size of its entry.
     bytes: usize,
     /// The term whose log this member then has, and up to which index.
     stores: Option<(Term, u64)>,
@@ -78,9 +102,12 @@ struct Save {
 pub struct Replica {
     config: Config,
     random: u64,
+    /// The time of the latest call.
+    now: Duration,
     /// The identity of the log.
     disk: DiskId,
     log: Log,
+    /// The term's latest entries, until the log takes them: at once, unless it lacks earlier ones or its disk is too far behind.
     tail: Tail,
     saves: Saves,
     applier: Applier,
@@ -98,8 +125,16 @@ pub struct Replica {
     are_voters_reported: bool,
     /// Requested changes: true to add a voter, false to remove it.
     requested_changes: VecMap<u32, bool>,
+    /// The nodes that run the replica and are on this node's ring.
     members: BTreeSet<u32>,
+    /// See [`Replica::set_overdue`].
+    overdue: BTreeSet<u32>,
+    /// The streams to and from the other nodes.
+    links: Links,
+    /// The last hello of each node.
     hellos: VecMap<u32, Hello>,
+    /// The session in this member's hellos.
+    session: u64,
     phase: Phase,
     /// When to begin again unless a term is established, and how often that has happened in a row.
     retry_at: Duration,
@@ -107,21 +142,20 @@ pub struct Replica {
     commands: Commands,
     /// Reads that wait for a barrier.
     reads: Vec<u64>,
-    barriers: u64,
-    leases: Leases,
+    /// What keeps the sequencer's role from going back and forth.
+    damping: Damping,
+    /// True after [`Output::Stop`].
+    has_stopped: bool,
     outputs: VecDeque<Output>,
 }
 
 impl Replica {
     /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one.
     pub fn new(config: Config, log: Log, now: Duration) -> Self {
-        // A removed voter may hold a lease unless the removal is committed, which requires that it has stored the removal, too.
-        let others = log.past_voters().into_iter();
-        let others = others.filter(|(_, disk)| Some(*disk) != log.disk);
         let mut applier = Applier::default();
         applier.reset(&log, config.commands);
         let mut replica = Self {
-            leases: Leases::new(config.lease, now, others),
+            now,
             random: config.seed | 1,
             config,
             disk: log.disk.unwrap_or_default(),
@@ -138,13 +172,17 @@ impl Replica {
             digests: Recent::default(),
             requested_changes: VecMap::new(),
             members: BTreeSet::new(),
+            overdue: BTreeSet::new(),
+            links: Links::default(),
             hellos: VecMap::new(),
+            session: 0,
             phase: Phase::Detached,
             retry_at: Duration::ZERO,
             failed_attempts: 0,
             commands: Commands::default(),
             reads: Vec::new(),
-            barriers: 0,
+            damping: Damping::default(),
+            has_stopped: false,
             outputs: VecDeque::new(),
         };
         replica.voters = replica.logged_voters();
@@ -153,14 +191,16 @@ impl Replica {
             replica.disk = replica.random();
             replica.save(Change::Disk(replica.disk));
         }
+        replica.links = Links::new(replica.random());
         replica.begin_session();
         replica
     }
 
     /// Returns the next output. Commands issued since the last call share a message.
-    pub fn poll_output(&mut self) -> Option<Output> {
+    pub fn poll_output(&mut self, now: Duration) -> Option<Output> {
+        self.now = now;
         if self.outputs.is_empty() {
-            self.send_commands();
+            self.flush();
         }
         // The state may have been dropped since a read was granted.
         while let Some(Output::Read(number)) = self
@@ -176,6 +216,16 @@ impl Replica {
             .or_else(|| self.next_batch().map(Output::Apply))
     }
 
+    /// Sends what has gathered since the last call.
+    fn flush(&mut self) {
+        if self.send_commands_if_room() {
+            self.advance();
+        }
+        self.probe_if_due();
+        self.feed_followers();
+        self.links.flush(self.now, &mut self.outputs);
+    }
+
     /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the state may be read, though it may lag.
     pub fn has_state(&self) -> bool {
         !self.applier.is_void
@@ -188,7 +238,7 @@ impl Replica {
 
     /// Returns true if this replica has caught up with a term that a majority follows.
     pub fn serves(&self) -> bool {
-        let has_caught_up = |it: &Following| it.is_matched && self.applier.applied >= it.first;
+        let has_caught_up = |it: &Following| it.is_matched && self.applier.applied >= it.joined;
         matches!(&self.phase, Phase::Following(following) if has_caught_up(following))
             && !self.applier.is_void
     }
@@ -206,141 +256,166 @@ impl Replica {
             .chain(download)
     }
 
-    /// The ring has broken: call this when its transitional configuration begins, or when events were missed. Messages are ignored
-    /// until the next membership.
-    pub fn on_break(&mut self) {
+    /// Leaves the present term or vote. The caller sets the next phase.
+    fn end_term(&mut self) {
         if let Phase::Following(following) = replace(&mut self.phase, Phase::Detached) {
             self.reads
                 .extend(following.barrier.into_iter().flat_map(|it| it.reads));
             // The latest change may not have reached the log.
             self.voters = self.logged_voters();
         }
-        self.leases.end();
-        self.fetching.on_break();
+        self.fetching.on_term_end();
         // They are resent in the next term.
         self.commands.drop_batch();
     }
 
-    /// The group has these members. Call this after each change of the ring, even if they are the same, and after each change within
-    /// a ring.
+    /// These nodes run the replica and are on this node's ring. Call this after each change of the ring, even if they are the same, and
+    /// after each change within a ring. The replica begins once it is among them.
+    ///
+    /// A term goes on regardless. A member that is missing here is only probed, and given up if it doesn't answer.
     pub fn on_members(&mut self, now: Duration, members: &BTreeSet<u32>) {
-        self.on_break();
+        self.now = now;
         self.members.clone_from(members);
-        self.hellos.clear();
-        if members.contains(&self.config.me) {
-            self.discover(now, None);
+        match &self.phase {
+            Phase::Detached if self.has_stopped || !members.contains(&self.config.me) => {}
+            Phase::Detached | Phase::Discovering(_) => self.discover(),
+            Phase::Voting(ballot) if !members.contains(&ballot.proposer) => self.discover(),
+            Phase::Voting(_) | Phase::Following(_) => {
+                for &node in members {
+                    if self.links.backlog(node).is_none() && node != self.config.me {
+                        self.open_stream(node);
+                    }
+                }
+                self.update_members();
+                self.request_probes();
+            }
         }
+        let (links, me) = (&self.links, self.config.me);
+        self.hellos
+            .retain(|node, _| *node == me || links.backlog(*node).is_some());
     }
 
     /// Returns when to call [`Replica::on_timeout`], unless another call comes first.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let lease = match &self.phase {
-            Phase::Following(it) if it.is_established() && it.committed < it.majority => {
-                self.leases.next_expiry()
-            }
-            _ => None,
-        };
         let times = [
-            lease,
+            self.links.poll_timeout(),
+            self.sequencer_timeout(),
+            self.probe_timeout(),
             self.term_timeout(),
             self.fetch_timeout(),
             self.apply_timeout(),
             self.digests.due,
-            self.reminder_timeout(),
         ];
         times.into_iter().flatten().min()
     }
 
     /// The deadline of [`Replica::poll_timeout`] has passed.
     pub fn on_timeout(&mut self, now: Duration) {
+        self.now = now;
+        let following = self.phase.following();
+        self.links.close_dead(|node| {
+            let is_in_term = |it: &Following| it.sequencer == node || it.stored.contains_key(&node);
+            self.members.contains(&node) || following.is_some_and(is_in_term)
+        });
         self.on_apply_timeout(now);
-        self.on_term_timeout(now);
+        self.on_term_timeout();
         self.on_digest_timeout(now);
-        self.remind_if_due(now);
-        self.advance(now);
+        self.advance();
+        self.flush();
     }
 
-    /// Handles a message of a member.
-    pub fn on_message(&mut self, now: Duration, from: u32, message: &[u8]) {
-        if matches!(self.phase, Phase::Detached) || !self.members.contains(&from) {
-            return;
+    /// Handles the bytes of another node's [`Output::Send`]. Returns false if they can't be decoded.
+    pub fn on_datagram(&mut self, now: Duration, from: u32, datagram: &[u8]) -> bool {
+        // A node that is new repeats its hello until the ring has reported it.
+        let is_known = self.members.contains(&from)
+            || self.voters.contains(from)
+            || self.links.backlog(from).is_some();
+        if matches!(self.phase, Phase::Detached) || from == self.config.me || !is_known {
+            return true;
         }
-        match Message::from_bytes(message) {
-            Some(Message::Hello(hello)) => self.on_hello(now, from, *hello),
-            Some(message) if self.may_be_from_clone(from, &message) => {}
-            Some(Message::Proposal(proposal)) => self.on_proposal(now, from, proposal),
-            Some(Message::Promised {
+        self.now = now;
+        let received = self.links.receive(now, from, datagram, &mut self.outputs);
+        if received.is_reset {
+            self.open_stream(from);
+        }
+        for message in received.messages {
+            if !self.has_stopped {
+                self.on_message(from, message);
+            }
+        }
+        if let Some(signal) = received.signal {
+            self.on_signal(from, signal);
+        }
+        self.advance();
+        !received.is_malformed
+    }
+
+    fn on_message(&mut self, from: u32, message: Message) {
+        match message {
+            Message::Request(admission, request) if self.has_admitted(from, admission) => {
+                self.on_request(from, request);
+            }
+            Message::Hello { hello, is_first } => self.on_hello(from, *hello, is_first),
+            // A clone's history has the same id, so only its hello shows what it is.
+            _ if !self.hellos.contains_key(&from) || self.is_unrelated_member(from) => {}
+            Message::Proposal(proposal) => self.on_proposal(from, *proposal),
+            Message::Promised {
                 term,
                 disk,
                 is_witness,
-            }) => self.on_promised(now, (from, disk), term, is_witness),
-            Some(Message::Retired(disk)) if disk == self.disk => self.stop(Stop::Retired),
-            Some(Message::Restart(id, reason)) => self.on_restart(now, id, reason),
-            Some(Message::Commands(history, batch)) if history == self.log.history => {
-                self.fetching.commands_at = Some(now);
-                self.append(EntryKind::Commands(batch));
+            } => self.on_promised((from, disk), term, is_witness),
+            Message::Admission(admission) => self.on_admission(from, *admission),
+            Message::Retired(disk) if disk == self.disk => self.stop(Stop::Retired),
+            Message::Force(voters) => self.on_force(voters),
+            Message::During(term, message)
+                if self.phase.following().is_some_and(|it| it.term == term) =>
+            {
+                self.on_term_message(from, message);
             }
-            Some(Message::During(term, disk, message)) => match &mut self.phase {
-                Phase::Following(following) if following.term == term => {
-                    let is_known_disk = following.note_disk(from, disk);
-                    if is_known_disk {
-                        self.on_term_message(now, (from, disk), message);
-                    }
-                }
-                _ if matches!(message, TermMessage::Stored(_)) => self.on_other_term(from, term),
-                _ => {}
-            },
-            Some(Message::Part {
-                to,
+            Message::Part {
                 snapshot,
                 file,
                 offset,
                 bytes,
-            }) if to == self.config.me => {
-                self.on_part(now, from, snapshot.map(|it| *it), (file, offset), bytes);
-            }
-            _ => {}
+            } => self.on_part(from, snapshot.map(|it| *it), (file, offset), bytes),
+            Message::Request(..) | Message::Retired(_) | Message::During(..) => {}
         }
-        self.advance(now);
     }
 
-    fn on_term_message(
-        &mut self,
-        now: Duration,
-        (from, disk): (u32, DiskId),
-        message: TermMessage,
-    ) {
-        let me = self.config.me;
+    fn on_term_message(&mut self, from: u32, message: TermMessage) {
         match message {
-            TermMessage::Stored(index) => self.on_stored(from, index),
-            TermMessage::LogLost => self.on_log_lost(from),
-            TermMessage::Reminder => self.on_reminder(now),
-            TermMessage::Barrier { number, lease } => {
-                self.on_barrier(now, (from, disk), number, lease);
+            TermMessage::Append {
+                after,
+                entries,
+                committed,
+            } => self.on_append(after, entries, committed),
+            TermMessage::Roster(roster) => {
+                self.on_roster(roster);
+                self.resume_commands();
             }
-            TermMessage::BarrierAck { node, number } if node == me => {
-                self.on_barrier_ack(now, from, number);
+            TermMessage::TakeOver => {
+                self.fill_log();
+                self.propose_next_term();
             }
-            TermMessage::Voters { after, voters } => self.on_voters(after, voters),
-            TermMessage::Panicked(index) => self.on_panicked(from, index),
-            TermMessage::Digests(digests) => self.on_digests(from, &digests),
             TermMessage::Fetch(fetch) => self.on_fetch(from, &fetch),
-            TermMessage::Entries { to, after, entries } if to == me => {
-                self.on_entries(now, after, entries);
-            }
-            TermMessage::Wait(to) if to == me => self.on_wait(now),
-            TermMessage::BarrierAck { .. } | TermMessage::Entries { .. } | TermMessage::Wait(_) => {
-            }
+            TermMessage::Entries {
+                admission,
+                after,
+                entries,
+            } => self.on_entries(admission, after, entries),
+            TermMessage::Wait => self.on_wait(),
         }
     }
 
     /// All records up to this one are stored.
     pub fn on_saved(&mut self, now: Duration, id: u64) {
+        self.now = now;
         while self.saves.done < id
             && let Some(save) = self.saves.pending.pop_front()
         {
             self.saves.done += 1;
             self.saves.bytes -= save.bytes;
+            self.saves.sync_time = now.saturating_sub(save.at);
             if let (Phase::Following(following), Some((term, index))) =
                 (&mut self.phase, save.stores)
                 && following.term == term
@@ -348,26 +423,31 @@ impl Replica {
                 following.saved = index;
             }
         }
-        self.send_promise(now);
-        self.advance(now);
-    }
-
-    /// Adds the next entry of the term.
-    fn append(&mut self, kind: EntryKind) {
-        if let Phase::Following(following) = &self.phase {
-            let term = following.term;
-            self.tail.push(Entry { term, kind });
-        }
+        self.send_promise();
+        self.advance();
     }
 
     /// Takes all steps of the term that have become possible.
-    fn advance(&mut self, now: Duration) {
+    fn advance(&mut self) {
         self.install();
         self.fill_log();
-        self.report_stored(now);
-        self.commit(now);
-        self.watch_reports(now);
-        self.fetch(now);
+        self.report_stored();
+        self.commit();
+        let following = self.phase.following().filter(|it| it.is_established());
+        if following.is_some() {
+            self.failed_attempts = 0;
+        }
+        // Even without news, a state that was loaded meanwhile has to get the entries that were committed before.
+        let committed = following
+            .filter(|it| it.is_matched)
+            .map_or(0, |it| it.committed);
+        self.on_committed(committed.min(self.log.last().index));
+        self.propose_voters();
+        // The sequencer may just have appended a change of the voters.
+        self.fill_log();
+        self.answer_reads();
+        self.fetch();
+        self.consider_next_term();
     }
 
     /// Returns the index of the last entry in the log that is known to be committed.
@@ -407,7 +487,7 @@ impl Replica {
         let Phase::Following(following) = &self.phase else {
             return;
         };
-        let (needed, majority) = (following.first.max(following.lost), following.majority);
+        let (needed, committed) = (following.joined, following.committed);
         if following.is_matched && self.log.base.is_some() {
             while self.tail.before().index < self.log.last().index && self.tail.pop().is_some() {}
             while self.tail.before() == self.log.last()
@@ -426,10 +506,7 @@ impl Replica {
         let download = self.fetching.download.as_ref();
         let limit = download.map_or(0, |it| length(it.file.len) / 2);
         let limit = limit.max(self.config.buffer_bytes);
-        while self.tail.bytes > limit
-            && self.tail.before().index < majority
-            && self.tail.pop().is_some()
-        {}
+        self.tail.trim(limit, committed);
     }
 
     /// Stores how far the log is committed, if that is news.
@@ -439,35 +516,35 @@ impl Replica {
         }
     }
 
-    /// Commits the entries that a majority and all lease holders have stored.
-    fn commit(&mut self, now: Duration) {
-        let Phase::Following(following) = &mut self.phase else {
-            return;
-        };
-        following.count(&self.voters, self.tail.end().index);
-        let holders = self.leases.holders(now);
-        let index = holders.fold(following.majority, |index, (node, disk)| {
-            index.min(following.stored_on(node, disk))
-        });
-        // An entry of an earlier term is committed only together with one of this term: a log without that one can't win the next vote.
-        if index >= following.first {
-            following.committed = following.committed.max(index);
-        }
-        let until = following.committed.min(self.log.last().index);
-        if following.is_matched {
-            self.on_committed(until);
-        }
-        self.propose_voters();
-        self.answer_reads(now);
+    /// Begins a new stream to a node, with a hello. What the node lacks of the last stream is lost, so its admission ends.
+    fn open_stream(&mut self, to: u32) {
+        self.dismiss(to);
+        self.links.open(to);
+        let (hello, is_first) = (Box::new(self.hello()), true);
+        self.links.push(to, &Message::Hello { hello, is_first });
     }
 
-    fn send(&mut self, message: &Message) {
-        self.outputs.push_back(Output::Send(message.to_bytes()));
+    /// Sends a hello to a node.
+    fn greet(&mut self, to: u32) {
+        // Hellos must not pile up for a node that takes nothing.
+        if self.links.backlog(to).is_some_and(|it| it < BACKLOG_MAX) {
+            let (hello, is_first) = (Box::new(self.hello()), false);
+            self.links.push(to, &Message::Hello { hello, is_first });
+        } else {
+            self.open_stream(to);
+        }
     }
 
-    fn send_in_term(&mut self, message: TermMessage) {
-        if let Phase::Following(following) = &self.phase {
-            self.send(&Message::During(following.term, self.disk, message));
+    fn send(&mut self, to: u32, message: &Message) {
+        if self.links.backlog(to).is_none() {
+            self.open_stream(to);
+        }
+        self.links.push(to, message);
+    }
+
+    fn send_in_term(&mut self, to: u32, message: TermMessage) {
+        if let Some(following) = self.phase.following() {
+            self.send(to, &Message::During(following.term, message));
         }
     }
 
@@ -505,6 +582,7 @@ impl Replica {
             _ => None,
         };
         self.saves.pending.push_back(Save {
+            at: self.now,
             bytes,
             stores,
             replaces,

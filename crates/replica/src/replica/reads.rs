@@ -1,27 +1,35 @@
-//! Linearizable reads: with a lease, a replica answers from its own copy; without one, it asks a majority first.
+//! Probes and linearizable reads. Both ask the voters whether they still follow the term.
+//!
+//! With a [lease](crate::lease), a replica answers reads from its own copy. Without one, it sends a *read barrier*: the sequencer answers
+//! with the committed index, and a majority confirms that no later term has begun (Raft's read index). The timing of the same
+//! [answers](crate::probes) shows whether the sequencer is gone or sick.
 
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
-use alloc::collections::BTreeSet;
-
-use super::{Phase, Replica};
-use crate::following::ReadBarrier;
-use crate::message::TermMessage;
+use super::Replica;
+use crate::following::{Following, ReadBarrier};
+use crate::lease::Lease;
+use crate::message::{Probe, Purpose, ReadIndex, Signal, SignalKind};
 use crate::output::Output;
 use crate::voter::DiskId;
 
 impl Replica {
     /// Requests [`Output::Read`] with this number once the state has everything that is committed now.
     pub fn read(&mut self, now: Duration, number: u64) {
-        if self.may_read(now) {
+        self.now = now;
+        let lease = self.usable_lease();
+        if lease.is_some() {
             self.outputs.push_back(Output::Read(number));
-            if self.leases.needs_renewal(now) {
-                self.send_barrier(now);
-            }
         } else {
             self.reads.push(number);
-            self.send_barrier(now);
+        }
+        // A lease is renewed once half of it has passed.
+        if lease.is_none_or(|it| it.until < now + self.config.lease / 2) {
+            self.send_barrier();
+            self.answer_reads();
         }
     }
 
@@ -30,97 +38,320 @@ impl Replica {
         self.reads.retain(|number| is_wanted(*number));
     }
 
-    /// Returns true if this copy has everything that any client was answered.
-    fn may_read(&self, now: Duration) -> bool {
-        let Phase::Following(following) = &self.phase else {
-            return false;
+    /// Names the nodes that the caller would give up if they were silent, even while the ring still has them. They are probed, and
+    /// leave [`Replica::related_members`] unless they answer. Returns true if that is news.
+    pub fn set_overdue(&mut self, nodes: BTreeSet<u32>) -> bool {
+        let is_news = !nodes.is_subset(&self.overdue);
+        self.overdue = nodes;
+        if is_news {
+            self.request_probes();
+        }
+        is_news
+    }
+
+    pub(super) fn request_probes(&mut self) {
+        if let Some(following) = self.phase.following_mut() {
+            following.probes.request();
+        }
+    }
+
+    /// Returns this member's lease, if its copy has everything that any client was answered.
+    fn usable_lease(&self) -> Option<Lease> {
+        let following = self.phase.following().filter(|_| self.serves())?;
+        let lease = following.lease;
+        // No other member commits anything, so the sequencer needn't wait for uncommitted entries.
+        let known = match following.sequencing {
+            Some(_) => following.committed,
+            None => following.reported.max(lease.after),
         };
-        let known = following.reported.max(following.majority);
-        self.serves() && self.leases.holds(now) && self.applier.applied >= known
+        (self.now < lease.until && self.applier.applied >= known).then_some(lease)
     }
 
     /// Sends a barrier for all waiting reads unless one is pending.
-    fn send_barrier(&mut self, now: Duration) {
-        let serves = self.serves();
-        let Phase::Following(following) = &mut self.phase else {
+    fn send_barrier(&mut self) {
+        let (me, serves) = (self.config.me, self.serves());
+        let following = self.phase.following_mut();
+        let Some(following) = following.filter(|it| serves && it.barrier.is_none()) else {
             return;
         };
-        if !serves || following.barrier.is_some() {
-            return;
-        }
-        self.barriers += 1;
-        // While other members wait for this one's disk, a lease would only make them wait longer.
-        let lease = self.voters.has_vote(self.config.me, self.disk)
-            && self.saves.done == self.saves.issued
-            && self.log.last() == self.tail.end();
-        let number = self.barriers;
+        // A lease makes commands wait for this member. That is only fair while it keeps up, and is near enough to use the lease.
+        let wants_lease = following.sequencing.is_some()
+            || self.voters.has_vote(me, self.disk)
+                && self.saves.done == self.saves.issued
+                && self.log.last() == self.tail.end()
+                && self.links.distance(following.sequencer) < self.config.lease / 2;
+        following.barriers += 1;
         following.barrier = Some(ReadBarrier {
-            number,
-            sent: now,
-            lease,
+            sent: self.now,
+            wants_lease,
             read_index: None,
-            acks: BTreeSet::new(),
+            acks: [(me, self.disk)].into(),
             reads: take(&mut self.reads),
         });
-        self.send_in_term(TermMessage::Barrier { number, lease });
+        following.probes.on_call(true);
+        self.probe(self.probe_timeout().is_some_and(|at| at <= self.now));
     }
 
-    pub(super) fn on_barrier(
-        &mut self,
-        now: Duration,
-        (from, disk): (u32, DiskId),
-        number: u64,
-        lease: bool,
-    ) {
-        let Phase::Following(following) = &mut self.phase else {
+    /// Answers a node's barrier, if this member is the sequencer and knows what earlier terms have committed.
+    fn read_index(&mut self, node: u32, wants_lease: bool) -> Option<ReadIndex> {
+        let following = self
+            .phase
+            .following_mut()
+            .filter(|it| it.is_established())?;
+        let holder = following.disk_of(node).map(|disk| (node, disk));
+        let sequencer = following.sequencing.as_mut()?;
+        sequencer.writers.note(self.now, node, 0);
+        let lease = Lease {
+            until: self.now + self.config.lease,
+            after: self.tail.end().index,
+        };
+        let may_grant = |it: &(u32, DiskId)| wants_lease && self.voters.has_vote(it.0, it.1);
+        let holder = holder.filter(may_grant);
+        let is_granted =
+            node == self.config.me || holder.is_some_and(|it| sequencer.grants.grant(it, lease));
+        Some(ReadIndex {
+            committed: following.committed,
+            voters: self.voters.clone(),
+            lease_after: is_granted.then_some(lease.after),
+        })
+    }
+
+    /// Answers the reads whose barrier a majority has confirmed, once the state has reached the read index.
+    pub(super) fn answer_reads(&mut self) {
+        while let Some(following) = self.phase.following_mut() {
+            let is_reached = |it: &ReadIndex| self.applier.applied >= it.committed;
+            let is_answered = |it: &mut ReadBarrier| {
+                it.confirmed().is_some_and(is_reached) && !self.applier.is_void
+            };
+            if let Some(barrier) = following.barrier.take_if(is_answered) {
+                if let Some(after) = barrier.read_index.and_then(|it| it.lease_after) {
+                    following.lease = Lease::new(barrier.sent, self.config.lease, after);
+                }
+                self.outputs
+                    .extend(barrier.reads.into_iter().map(Output::Read));
+            }
+            if self.reads.is_empty() || following.barrier.is_some() || !self.serves() {
+                return;
+            }
+            // The only voter confirms its own barrier at once.
+            self.send_barrier();
+        }
+    }
+
+    /// Returns the members that the sequencer would drop if they were silent.
+    fn doubted<'a>(&'a self, following: &'a Following) -> impl Iterator<Item = u32> + 'a {
+        let members = following.members.iter().copied();
+        members.filter(|node| {
+            *node != self.config.me && (!self.members.contains(node) || self.overdue.contains(node))
+        })
+    }
+
+    /// Returns true if this member has work that only the sequencer can complete.
+    fn depends_on_sequencer(&self, following: &Following) -> bool {
+        following
+            .barrier
+            .as_ref()
+            .is_some_and(|it| it.confirmed().is_none())
+            || following.committed < following.joined
+            || following.sends_commands && self.first_pending() <= self.last_command()
+            || following.proposed == following.voters_index
+            || !self.overdue.is_disjoint(&following.members)
+    }
+
+    /// Returns when the next round of probes is due.
+    pub(super) fn probe_timeout(&self) -> Option<Duration> {
+        let following = self.phase.following()?;
+        let (me, sequencer, probes) = (self.config.me, following.sequencer, &following.probes);
+        if sequencer != me {
+            let is_doubted = !self.members.contains(&sequencer) || !probes.has_answered(sequencer);
+            return probes.due(is_doubted || self.depends_on_sequencer(following));
+        }
+        let has_answered = |node| node == me || probes.has_answered(node);
+        probes.due(
+            following.majority < self.tail.end().index
+                || following
+                    .barrier
+                    .as_ref()
+                    .is_some_and(|it| it.confirmed().is_none())
+                || self.doubted(following).next().is_some()
+                || !following.is_majority(&self.voters, has_answered),
+        )
+    }
+
+    /// Draws the conclusions from the last rounds, and sends the next round, if that is due.
+    pub(super) fn probe_if_due(&mut self) {
+        if self.probe_timeout().is_none_or(|at| self.now < at) {
+            return;
+        }
+        if self.sequencer().is_some() {
+            self.judge_followers();
+        } else {
+            self.judge_sequencer();
+        }
+        self.probe(true);
+        self.answer_reads();
+    }
+
+    /// Leaves the term if its sequencer is silent, or a majority finds it slow.
+    fn judge_sequencer(&mut self) {
+        let Some(following) = self.phase.following_mut() else {
             return;
         };
-        if from == self.config.me {
-            // Reports overtake each other, so any earlier entry may have been answered elsewhere.
-            let known = self.tail.end().index;
-            if let Some(barrier) = following.barrier.as_mut().filter(|it| it.number == number) {
-                barrier.read_index = Some(known);
-            }
-            return self.on_barrier_ack(now, from, number);
+        let (now, term, sequencer) = (self.now, following.term, following.sequencer);
+        let (tolerance, is_in_ring) = (
+            self.damping.tolerance(now),
+            self.members.contains(&sequencer),
+        );
+        let probes = &mut following.probes;
+        if probes.judge(now, (self.config.me, sequencer), &self.voters, tolerance) {
+            self.give_up_sequencer(Some(term));
+        } else if probes.is_silent(sequencer, is_in_ring, tolerance) {
+            // This member may be the sick one. That does no harm: if the sequencer is well, it admits this member again.
+            self.give_up_sequencer(None);
         }
-        if lease {
-            self.leases.grant(now, from, disk);
-        }
-        let node = from;
-        self.send_in_term(TermMessage::BarrierAck { node, number });
     }
 
-    pub(super) fn on_barrier_ack(&mut self, now: Duration, from: u32, number: u64) {
-        if let Phase::Following(following) = &mut self.phase
-            && let Some(barrier) = following.barrier.as_mut().filter(|it| it.number == number)
+    /// Drops the doubted members that are silent, and ends the term if no majority answers.
+    fn judge_followers(&mut self) {
+        let Some(following) = self.phase.following() else {
+            return;
+        };
+        let (tolerance, probes) = (self.damping.tolerance(self.now), &following.probes);
+        let answers = |node| node == self.config.me || !probes.is_silent(node, true, tolerance);
+        let is_quorate = self.voters.is_majority(|node, disk| {
+            // A voter that isn't admitted has its rounds to send a hello. One with another disk will never count.
+            answers(node) && following.disk_of(node).is_none_or(|it| it == disk)
+        });
+        if !is_quorate {
+            return self.discover();
+        }
+        let is_silent = |node: &u32| probes.is_silent(*node, self.members.contains(node), 1);
+        let silent: Vec<u32> = self.doubted(following).filter(is_silent).collect();
+        for node in silent {
+            // The new stream makes the member send a hello as soon as it runs again.
+            self.open_stream(node);
+            if let Some(sequencer) = self
+                .phase
+                .following_mut()
+                .and_then(|it| it.sequencing.as_mut())
+            {
+                sequencer.dropped.insert(node);
+            }
+            self.update_members();
+        }
+    }
+
+    /// Sends probes. Barriers may be far more frequent than rounds, so their probes only count as a round if one is due.
+    fn probe(&mut self, is_round: bool) {
+        let Some(following) = self.phase.following() else {
+            return;
+        };
+        let (me, term, sequencer) = (self.config.me, following.term, following.sequencer);
+        let mut targets = self.voters.nodes();
+        targets.insert(sequencer);
+        targets.extend(self.doubted(following).filter(|_| sequencer == me));
+        targets.remove(&me);
+        let purpose = match &following.barrier {
+            Some(barrier) if barrier.confirmed().is_none() => Purpose::Barrier {
+                number: following.barriers,
+                wants_lease: barrier.wants_lease,
+            },
+            _ if following
+                .probes
+                .has_call(self.depends_on_sequencer(following)) =>
+            {
+                Purpose::Call
+            }
+            _ => Purpose::Watch,
+        };
+        let probe = Probe {
+            admission: following.admission,
+            sent: self.now,
+            purpose,
+        };
+        if let Some(following) = self.phase.following_mut().filter(|_| is_round) {
+            let round_trips = targets
+                .iter()
+                .map(|node| (*node, self.links.round_trip(*node)));
+            let matters = |node| sequencer == me || node == sequencer;
+            let voters = (self.voters.len(), self.voters.contains(me));
+            following
+                .probes
+                .begin_round(self.now, round_trips, matters, voters);
+        }
+        if let Purpose::Barrier { wants_lease, .. } = purpose
+            && let Some(own) = self.read_index(me, wants_lease)
+            && let Some(barrier) = self
+                .phase
+                .following_mut()
+                .and_then(|it| it.barrier.as_mut())
         {
-            barrier.acks.insert(from);
-            self.answer_reads(now);
+            barrier.read_index = Some(own);
+        }
+        for to in targets {
+            let kind = SignalKind::Probe(probe);
+            self.links
+                .signal(self.now, to, Signal { term, kind }, &mut self.outputs);
         }
     }
 
-    /// Answers the reads whose barrier a majority has acknowledged, once the state has reached the read index.
-    pub(super) fn answer_reads(&mut self, now: Duration) {
-        let Phase::Following(following) = &mut self.phase else {
+    pub(super) fn on_signal(&mut self, from: u32, Signal { term, kind }: Signal) {
+        let Some(following) = self.phase.following_mut().filter(|it| it.term == term) else {
             return;
         };
-        let is_answered = |barrier: &ReadBarrier| {
-            let knows = barrier
-                .read_index
-                .is_some_and(|known| self.applier.applied >= known);
-            let has_acked = |node| barrier.acks.contains(&node);
-            knows && !self.applier.is_void && following.is_majority(&self.voters, has_acked)
-        };
-        let is_answered = following.barrier.as_ref().is_some_and(is_answered);
-        if let Some(barrier) = following.barrier.take_if(|_| is_answered) {
-            if barrier.lease && self.voters.has_vote(self.config.me, self.disk) {
-                self.leases.begin(barrier.sent);
+        match kind {
+            SignalKind::Probe(probe) => self.on_probe(from, probe),
+            SignalKind::Answer {
+                probe,
+                disk,
+                suspects,
+                read_index,
+            } if probe.admission == following.admission => {
+                following
+                    .probes
+                    .on_answer(self.now, from, probe.sent, suspects);
+                if let Purpose::Barrier { number, .. } = probe.purpose
+                    && number == following.barriers
+                    && let Some(barrier) = following
+                        .barrier
+                        .as_mut()
+                        .filter(|it| it.confirmed().is_none() && it.sent <= probe.sent)
+                {
+                    barrier.acks.insert((from, disk));
+                    // The voters of an earlier answer may be gone by now.
+                    barrier.read_index = read_index.or(barrier.read_index.take());
+                }
             }
-            self.outputs
-                .extend(barrier.reads.into_iter().map(Output::Read));
+            SignalKind::Answer { .. } => {}
+            SignalKind::Digests(digests) => self.on_digests(from, &digests),
         }
-        if !self.reads.is_empty() {
-            self.send_barrier(now);
+    }
+
+    fn on_probe(&mut self, from: u32, probe: Probe) {
+        // The silence makes a member whose admission has ended ask for a new one.
+        if self.sequencer().is_some() && !self.has_admitted(from, probe.admission) {
+            return;
         }
+        let read_index = match probe.purpose {
+            Purpose::Barrier { wants_lease, .. } => self.read_index(from, wants_lease),
+            Purpose::Watch | Purpose::Call => None,
+        };
+        let Some(following) = self.phase.following_mut() else {
+            return;
+        };
+        // While only the sequencer has calls, nobody suffers from its place, and nobody judges it.
+        let is_call = probe.purpose != Purpose::Watch && from != following.sequencer;
+        if is_call && following.sequencing.is_none() {
+            following.probes.on_call(false);
+        }
+        let kind = SignalKind::Answer {
+            probe,
+            disk: self.disk,
+            suspects: following.probes.suspects,
+            read_index,
+        };
+        let term = following.term;
+        self.links
+            .signal(self.now, from, Signal { term, kind }, &mut self.outputs);
     }
 }

@@ -1,4 +1,4 @@
-//! What a replica is doing, and whom it waits for.
+//! What a replica is doing, whom it waits for, and what is true of it between any two calls.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -22,6 +22,8 @@ pub struct Status {
     pub has_vote: bool,
     /// The nodes that run a replica and are on this node's ring.
     pub members: BTreeSet<u32>,
+    /// The node that puts the commands in order; `None` between two terms.
+    pub sequencer: Option<u32>,
     /// The voters that the next step waits for, while no majority has taken it.
     pub awaited: BTreeSet<u32>,
     /// The index of the last entry that the state has.
@@ -30,7 +32,7 @@ pub struct Status {
     pub committed: u64,
     /// The number of commands that the state has.
     pub commands: u64,
-    /// For each voter and member, the number of entries that it hasn't stored in this term.
+    /// For each voter and member, the number of entries that it hasn't stored in this term. Except on the sequencer, this may be 0.1 s old.
     pub lag: BTreeMap<u32, u64>,
     /// Whether this log still has all that it has acknowledged.
     pub trust: Trust,
@@ -62,6 +64,7 @@ impl Replica {
             members: self.members.clone(),
             awaited: &voters - &self.members,
             voters,
+            sequencer: self.phase.following().map(|it| it.sequencer),
             applied: self.applier.applied,
             committed: self.applier.applied,
             commands: self.applier.commands,
@@ -78,7 +81,13 @@ impl Replica {
             differences: self.digests.differences.clone().into_iter().collect(),
         };
         match &self.phase {
-            Phase::Voting(ballot) => status.awaited = ballot.awaited(),
+            Phase::Voting(ballot) => {
+                status.awaited = ballot.awaited();
+                // Only the proposer learns who else has promised.
+                if ballot.promise.is_none() && self.log.promised == ballot.proposal.term {
+                    status.awaited.remove(&self.config.me);
+                }
+            }
             Phase::Following(following) => {
                 let end = self.tail.end().index;
                 let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
@@ -91,6 +100,11 @@ impl Replica {
                 if status.awaited.is_empty() && status.applied < status.committed {
                     status.awaited.insert(self.config.me);
                 }
+                let is_waiting =
+                    self.first_pending() <= self.last_command() || following.barrier.is_some();
+                if status.awaited.is_empty() && is_waiting {
+                    status.awaited.insert(following.sequencer);
+                }
             }
             Phase::Discovering(_) | Phase::Detached => {
                 if let Some(election) = self.election() {
@@ -100,5 +114,69 @@ impl Replica {
             }
         }
         status
+    }
+
+    /// Checks the invariants. This takes time in proportion to the log, so it is meant for simulations.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
+    pub fn check(&self) {
+        let (log, applier) = (&self.log, &self.applier);
+        log.check();
+        self.commands.check();
+        assert_eq!(
+            log.disk,
+            Some(self.disk),
+            "the log has changed its identity"
+        );
+        assert!(
+            log.covered() <= applier.applied,
+            "the snapshot is ahead of the state"
+        );
+        assert!(
+            applier.applied <= applier.until,
+            "the state has an uncommitted entry"
+        );
+        assert!(
+            applier.until <= log.last().index,
+            "a committed entry is gone"
+        );
+        let saves = &self.saves;
+        assert_eq!(
+            saves.issued - saves.done,
+            saves.pending.len() as u64,
+            "a record is lost"
+        );
+        let bytes: usize = saves.pending.iter().map(|it| it.bytes).sum();
+        assert_eq!(bytes, saves.bytes, "the unsaved bytes are miscounted");
+        let Phase::Following(following) = &self.phase else {
+            return;
+        };
+        assert!(
+            log.promised >= following.term,
+            "a term is followed without a promise"
+        );
+        assert!(
+            following.committed <= following.majority,
+            "an entry is committed without a majority"
+        );
+        assert!(
+            following.sequencing.is_none() || following.majority <= self.tail.end().index,
+            "a majority is counted for an unknown entry"
+        );
+        assert_eq!(
+            following.sequencing.is_some(),
+            following.sequencer == self.config.me,
+            "the wrong member orders the entries"
+        );
+        assert!(
+            following.reported <= following.saved,
+            "an entry is acknowledged before it is stored"
+        );
+        assert!(
+            following.first <= following.voters_index,
+            "the voters are from before the term"
+        );
+        assert!(self.voters.len() > 0, "a term has no voters");
     }
 }

@@ -1,9 +1,11 @@
-//! Terms: the members exchange hellos, agree on a log, and follow it.
+//! Terms: the members that have no sequencer exchange hellos, and the one with the most complete log asks the voters to follow it.
 //!
-//! Only a majority has to answer. All members see the same messages in the same order, so a slow one later comes to the same term.
+//! A member only proposes a term once a majority has said that it looks for one (Raft's pre-vote), or when the sequencer hands its role
+//! over. So a sick member that loses the sequencer again and again disturbs nobody.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
 use core::mem::replace;
 use core::time::Duration;
 
@@ -11,42 +13,80 @@ use super::{Phase, Replica};
 use crate::election::{Ballot, Election, Obstacle, members_of};
 use crate::following::Following;
 use crate::founding::{Consent, Creation};
-use crate::log::{Change, EntryKind, Term, Trust};
-use crate::message::{Hello, Message, Proposal, Reason};
+use crate::log::{Change, Term, Trust};
+use crate::message::{Admission, Hello, Message, Proposal};
 use crate::output::{Output, Stop};
 use crate::voter::{DiskId, Voters};
 
 /// Time for the hellos of all members, after which those of a majority suffice.
 const GRACE: Duration = Duration::from_millis(100);
-/// Time without progress after which the members begin again. It doubles with each failed attempt, at most [`DOUBLINGS_MAX`] times.
-const TIMEOUT: Duration = Duration::from_secs(2);
-const DOUBLINGS_MAX: u32 = 5;
+/// Time without progress after which the members begin again, besides the time for four round trips and four syncs. It doubles with
+/// each failed attempt, at most [`DOUBLINGS_MAX`] times.
+const TIMEOUT: Duration = Duration::from_millis(50);
+const DOUBLINGS_MAX: u32 = 10;
+/// No estimate of a round trip or a sync counts for more than this.
+const STEP_MAX: Duration = Duration::from_secs(2);
+/// The longest time between two attempts.
+const TIMEOUT_MAX: Duration = Duration::from_secs(64);
 
 /// The exchange of hellos.
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Discovery {
     /// Until when the proposer waits for all members; `None` afterwards.
     grace: Option<Duration>,
-    has_proposed: bool,
+    /// The nodes whose hellos have arrived since this exchange began.
+    heard: BTreeSet<u32>,
     /// The voters that an operator has chosen.
     forced: Option<BTreeSet<u32>>,
-    /// True if others have stored entries meanwhile. They may follow a term whose beginning this member has missed.
-    sees_term: bool,
+    /// The term whose sequencer a majority has just found slow.
+    shuns: Option<Term>,
 }
 
 impl Replica {
-    /// Starts to agree on a term with the present members.
-    pub(super) fn discover(&mut self, now: Duration, forced: Option<BTreeSet<u32>>) {
-        self.on_break();
+    /// Gives up the present term, if there is one, and looks for the next. The members that follow a sequencer lead this member to it.
+    pub(super) fn discover(&mut self) {
+        self.begin_discovery(Some(self.now + GRACE), None);
+    }
+
+    /// Like [`Replica::discover`], but without waiting for the hello of the sequencer, or of any other member.
+    pub(super) fn give_up_sequencer(&mut self, shuns: Option<Term>) {
+        if let Some(following) = self.phase.following() {
+            self.damping
+                .give_up(self.now, following.term, following.sequencer);
+        }
+        self.begin_discovery(None, shuns);
+    }
+
+    fn begin_discovery(&mut self, grace: Option<Duration>, shuns: Option<Term>) {
+        let me = self.config.me;
+        self.end_term();
         self.phase = Phase::Discovering(Discovery {
-            grace: Some(now + GRACE),
-            has_proposed: false,
-            forced,
-            sees_term: false,
+            grace,
+            heard: [me].into(),
+            forced: None,
+            shuns,
         });
-        self.note_progress(now);
-        let hello = Hello {
+        self.session = self.random();
+        self.note_progress();
+        // The ring may have lost a voter that answers well.
+        let mut nodes = &self.members | &self.voters.nodes();
+        nodes.extend(self.links.nodes());
+        for node in nodes.into_iter().filter(|node| *node != me) {
+            self.open_stream(node);
+        }
+        self.hellos.insert(me, self.hello());
+        self.propose_term();
+    }
+
+    pub(super) fn hello(&self) -> Hello {
+        Hello {
+            session: self.session,
+            is_following: self.phase.following().is_some(),
+            shuns: match &self.phase {
+                Phase::Discovering(discovery) => discovery.shuns,
+                _ => None,
+            },
             history: self.log.history,
             promised: self.log.promised,
             last: self.log.last(),
@@ -58,23 +98,23 @@ impl Replica {
             consent: self.config.consent,
             version: self.config.version,
             commands: self.config.commands,
-        };
-        self.send(&Message::Hello(Box::new(hello)));
+        }
     }
 
     /// Changes whether this member takes part in a first start. Returns true if that is news.
     pub fn set_consent(&mut self, now: Duration, consent: Consent) -> bool {
+        self.now = now;
         let is_news = replace(&mut self.config.consent, consent) != consent;
         if is_news {
-            self.repeat_first_hello(now);
+            self.repeat_first_hello();
         }
         is_news
     }
 
     /// Tells the members of new settings, if these matter for a first start that is still ahead.
-    pub(super) fn repeat_first_hello(&mut self, now: Duration) {
+    pub(super) fn repeat_first_hello(&mut self) {
         if self.log.is_empty() && matches!(self.phase, Phase::Discovering(_)) {
-            self.discover(now, None);
+            self.discover();
         }
     }
 
@@ -86,14 +126,14 @@ impl Replica {
         if let Phase::Following(following) = &self.phase {
             // An operator has forced the first start. Without a record, a majority of empty logs could create the replica again.
             let is_unrecorded = self.config.needs_creation && self.config.creation.is_none();
-            let is_due = is_unrecorded && following.proposer == self.config.me && self.serves();
+            let is_due = is_unrecorded && following.sequencing.is_some() && self.serves();
             return is_due.then(|| Creation {
                 history: self.log.history.id,
                 voters: self.voters.clone(),
             });
         }
         // Any member may have a log.
-        let has_all = self.hellos.len() == self.members.len();
+        let has_all = self.has_heard_all();
         let election = self.election().filter(|it| it.proposer == self.config.me)?;
         if !has_all || election.mandate() != Err(Obstacle::NotCreated) {
             return None;
@@ -107,9 +147,9 @@ impl Replica {
     /// Passes the agreed record of the replica's creation; see [`Config::with_recorded_creation`](crate::Config::with_recorded_creation).
     pub fn set_creation(&mut self, now: Duration, creation: Creation) {
         if self.config.creation.as_ref() != Some(&creation) {
-            self.config.creation = Some(creation);
-            self.note_progress(now);
-            self.propose_term(now);
+            (self.now, self.config.creation) = (now, Some(creation));
+            self.note_progress();
+            self.propose_term();
         }
     }
 
@@ -118,11 +158,25 @@ impl Replica {
         self.config.creation.as_ref().map(|it| it.history)
     }
 
-    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired.
+    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired. During a term,
+    /// they are the sequencer's, which has those that answer it even if the ring has lost them.
     pub fn related_members(&self) -> BTreeSet<u32> {
+        let following = self.phase.following();
+        following.map_or_else(|| self.related_ring_members(), |it| it.members.clone())
+    }
+
+    pub(super) fn related_ring_members(&self) -> BTreeSet<u32> {
         let mut members = self.members.clone();
-        members.retain(|node| !self.is_unrelated_member(*node) && !self.is_retired_member(*node));
+        members.retain(|node| self.is_related(*node));
         members
+    }
+
+    pub(super) fn is_related(&self, node: u32) -> bool {
+        !self.is_unrelated_member(node) && !self.is_retired_member(node)
+    }
+
+    fn has_heard_all(&self) -> bool {
+        matches!(&self.phase, Phase::Discovering(it) if it.heard.is_superset(&self.members))
     }
 
     /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops. But if this member is its clone, it
@@ -159,24 +213,8 @@ impl Replica {
             && replaces_originals
     }
 
-    /// Returns true for a message that would disturb this member, and that a clone may have sent. A clone's history has the same id.
-    pub(super) fn may_be_from_clone(&self, from: u32, message: &Message) -> bool {
-        // A message from before the last change of the members comes ahead of its sender's hello.
-        let (is_unknown, is_unrelated) = (!self.hellos.contains_key(&from), || {
-            self.is_unrelated_member(from)
-        });
-        match message {
-            Message::Retired(_) => is_unknown || is_unrelated(),
-            Message::Proposal(it) => {
-                is_unknown && it.history.forced > self.log.history.forced || is_unrelated()
-            }
-            Message::Restart(..) => is_unrelated(),
-            _ => false,
-        }
-    }
-
     /// Returns true if a member's last hello has shown a log from another first start, or from a clone.
-    fn is_unrelated_member(&self, node: u32) -> bool {
+    pub(super) fn is_unrelated_member(&self, node: u32) -> bool {
         self.hellos
             .get(&node)
             .is_some_and(|it| self.is_unrelated(it))
@@ -188,8 +226,20 @@ impl Replica {
         self.log.voters().map_or_else(first, Voters::clone)
     }
 
-    pub(super) fn note_progress(&mut self, now: Duration) {
-        self.retry_at = now + TIMEOUT * (1 << self.failed_attempts.min(DOUBLINGS_MAX));
+    pub(super) fn note_progress(&mut self) {
+        // A majority has to answer, so the voters beyond it may be as far away as they like.
+        let voters = self.voters.iter();
+        let mut round_trips: Vec<_> = voters
+            .map(|(node, _)| self.links.round_trip(node))
+            .collect();
+        round_trips.sort_unstable();
+        let round_trip = round_trips
+            .get(round_trips.len() / 2)
+            .copied()
+            .unwrap_or_default();
+        let first = TIMEOUT + 4 * (round_trip + self.saves.sync_time).min(STEP_MAX);
+        let timeout = first * (1 << self.failed_attempts.min(DOUBLINGS_MAX));
+        self.retry_at = self.now + timeout.min(TIMEOUT_MAX);
     }
 
     /// Returns the id of the history that this member has, or is about to get.
@@ -205,122 +255,194 @@ impl Replica {
             return None;
         };
         Election::new(
-            &self.hellos,
+            (&self.hellos, &discovery.heard),
             self.history_id(),
             discovery.forced.as_ref(),
             &self.config,
         )
     }
 
-    pub(super) fn on_hello(&mut self, now: Duration, from: u32, mut hello: Hello) {
-        // A member gives up its lease before it sends a hello.
-        self.leases.revoke(from, hello.disk);
+    pub(super) fn on_hello(&mut self, from: u32, mut hello: Hello, is_first: bool) {
+        if is_first {
+            self.dismiss(from);
+            self.greet(from);
+        }
         if self.is_from_clone(from, &hello) {
             // A clone is an installation of its own. This gives its history an id of its own, among this member's hellos.
             hello.history.id ^= hello.history.forced.nonce | 1;
         }
+        let mut is_superseded = false;
         if self.is_unrelated(&hello) {
-            self.outputs.push_back(Output::Unrelated(from));
+            if !self.is_unrelated_member(from) {
+                self.outputs.push_back(Output::Unrelated(from));
+            }
         } else if hello.id().is_some() && self.history_id().is_some() {
+            is_superseded = hello.history.forced > self.log.history.forced;
             let has_voted = self.log.generation.is_some();
-            if hello.history.forced > self.log.history.forced
-                && has_voted
-                && !hello.voters.has_vote(self.config.me, self.disk)
-            {
+            if is_superseded && has_voted && !hello.voters.has_vote(self.config.me, self.disk) {
                 return self.stop(Stop::ShutOut);
             }
             // A retired disk is told at once, as no term may begin while it stands in the place of its successor.
             let voters = &self.committed_voters;
             if voters.has_retired(from, hello.disk, hello.generation) {
-                self.send(&Message::Retired(hello.disk));
+                self.send(from, &Message::Retired(hello.disk));
             }
         }
-        if self.hellos.insert(from, hello).is_some() && self.log.is_empty() {
-            // The member has changed its settings for the first start. The time for a proposal begins now.
-            self.note_progress(now);
-        }
-        self.propose_term(now);
-        self.send_promise(now);
-    }
-
-    /// A member has stored entries of a term that this one doesn't follow.
-    pub(super) fn on_other_term(&mut self, from: u32, term: Term) {
-        // Its messages of the last term come before its hello.
-        let is_related = self
-            .hellos
-            .get(&from)
-            .is_some_and(|it| it.id().is_none() || it.id() == self.history_id())
-            && !self.is_retired_member(from);
-        if let Phase::Discovering(discovery) = &mut self.phase {
-            discovery.sees_term |= is_related && term > self.log.promised;
+        let (is_seeking, shuns) = (!hello.is_following, hello.shuns);
+        let is_new = self.hellos.insert(from, hello).map(|it| it.session)
+            != Some(self.hellos[&from].session);
+        let is_related = self.is_related(from);
+        match &mut self.phase {
+            Phase::Discovering(discovery) => {
+                discovery.heard.insert(from);
+                if is_new && self.log.is_empty() {
+                    // The member may have changed its settings for the first start. The time for a proposal begins now.
+                    self.note_progress();
+                }
+                self.propose_term();
+            }
+            Phase::Following(it) if it.sequencing.is_some() => {
+                if is_related && is_superseded {
+                    self.discover();
+                } else {
+                    self.admit(from);
+                    self.update_members();
+                }
+            }
+            // The proposer has given up its vote.
+            Phase::Voting(it) if it.proposer == from && is_new && is_seeking => {
+                self.begin_discovery(None, None);
+            }
+            Phase::Following(it) if shuns == Some(it.term) => self.give_up_sequencer(shuns),
+            Phase::Following(it) if is_seeking && from == it.sequencer => self.discover(),
+            // The member may have lost the sequencer for a reason that concerns all.
+            Phase::Following(it) if is_seeking && is_related => it.probes.request(),
+            Phase::Following(_) | Phase::Voting(_) | Phase::Detached => {}
         }
     }
 
     pub(super) fn stop(&mut self, why: Stop) {
-        self.on_break();
+        self.end_term();
+        self.has_stopped = true;
         self.outputs.push_back(Output::Stop(why));
     }
 
-    /// Proposes a term if this member has the most complete log.
-    fn propose_term(&mut self, now: Duration) {
+    /// Returns a term after all that this member knows of.
+    fn next_term(&mut self) -> Term {
+        let related = self.hellos.iter().filter(|(_, it)| !self.is_unrelated(it));
+        let promised = related.map(|(_, it)| it.promised);
+        let number = promised.fold(self.log.promised, Term::max).number + 1;
         let nonce = self.random();
+        Term { number, nonce }
+    }
+
+    /// Proposes a term if this member has the most complete log.
+    fn propose_term(&mut self) {
         let Phase::Discovering(discovery) = &mut self.phase else {
             return;
         };
-        discovery.grace.take_if(|end| *end <= now);
-        let (may_hurry, has_proposed) = (discovery.grace.is_none(), discovery.has_proposed);
-        let has_all = self.hellos.len() == self.members.len();
+        discovery.grace.take_if(|end| *end <= self.now);
+        let (may_hurry, term) = (discovery.grace.is_none(), self.next_term());
         let Some(election) = self.election().filter(|it| it.proposer == self.config.me) else {
             return;
         };
         // Any member may know of an earlier first start.
-        if has_proposed || !has_all && (!may_hurry || election.founds()) {
-            return;
-        }
-        if let Ok(mandate) = election.mandate() {
-            let proposal = election.proposal(mandate, self.log.promised, nonce);
-            // This member's hello may be from before its last term.
-            if proposal.last != self.log.last() {
-                return;
-            }
-            self.send(&Message::Proposal(proposal));
-            if let Phase::Discovering(discovery) = &mut self.phase {
-                discovery.has_proposed = true;
-            }
+        if (self.has_heard_all() || may_hurry && !election.founds())
+            && let Ok(mandate) = election.mandate()
+        {
+            self.propose(election.proposal(mandate, term));
         }
     }
 
-    pub(super) fn on_proposal(&mut self, now: Duration, from: u32, proposal: Proposal) {
-        if !self.is_for_this_member(&proposal) {
+    /// Proposes that this member is the sequencer of the next term, without an exchange of hellos. Its log has all of the present term.
+    pub(super) fn propose_next_term(&mut self) {
+        if self.log.is_empty() || self.log.last() != self.tail.end() {
+            return self.discover();
+        }
+        let proposal = Proposal {
+            history: self.log.history,
+            term: self.next_term(),
+            last: self.log.last(),
+            voters: self.logged_voters(),
+            needs_all: false,
+        };
+        self.propose(proposal);
+    }
+
+    fn propose(&mut self, proposal: Proposal) {
+        assert_eq!(proposal.last, self.log.last(), "another log is proposed");
+        let me = self.config.me;
+        self.end_term();
+        self.note_progress();
+        let message = Message::Proposal(Box::new(proposal.clone()));
+        for node in proposal
+            .voters
+            .nodes()
+            .into_iter()
+            .filter(|node| *node != me)
+        {
+            self.send(node, &message);
+        }
+        self.phase = Phase::Voting(Box::new(Ballot::new(me, proposal)));
+        self.promise_if_decisive();
+    }
+
+    /// Makes the proposer's own promise once nothing else is missing. A proposer that fails can then still follow the present term.
+    fn promise_if_decisive(&mut self) {
+        if let Phase::Voting(ballot) = &self.phase
+            && self.log.promised < ballot.proposal.term
+            && ballot.only_lacks(self.config.me, self.disk, self.log.trust != Trust::Damaged)
+        {
+            self.promise();
+        }
+    }
+
+    pub(super) fn on_proposal(&mut self, from: u32, proposal: Proposal) {
+        let (offered, own) = (
+            (proposal.history.forced, proposal.last),
+            (self.log.history.forced, self.log.last()),
+        );
+        // Of two proposers with equal logs, only one must give way.
+        let is_outbid = matches!(&self.phase, Phase::Voting(it) if it.proposal.term > proposal.term && offered == own);
+        if self.is_for_this_member(&proposal)
+            && proposal.voters.has_vote(self.config.me, self.disk)
+            && proposal.term > self.log.promised
+            && (self.log.is_empty() || offered >= own)
+            && !is_outbid
+            // The proposer has found no majority, but there has been one since.
+            && !(proposal.needs_all && self.phase.following().is_some())
+        {
+            self.end_term();
+            self.note_progress();
+            self.phase = Phase::Voting(Box::new(Ballot::new(from, proposal)));
+            self.promise();
+        }
+    }
+
+    /// Stores the promise to follow no term before the proposed one.
+    fn promise(&mut self) {
+        let Phase::Voting(ballot) = &self.phase else {
             return;
-        }
-        match &self.phase {
-            Phase::Discovering(_) => {}
-            Phase::Voting(ballot) if ballot.proposal.term < proposal.term => {}
-            _ => return,
-        }
-        self.note_progress(now);
-        let mut ballot = Ballot::new(from, proposal);
+        };
         let Proposal {
             history,
             term,
             last,
             ..
         } = ballot.proposal;
-        let is_complete = self.log.is_empty()
-            || (history.forced, last) >= (self.log.history.forced, self.log.last());
-        if term > self.log.promised && is_complete {
-            if last.index == 0 {
-                // Nothing was committed before, so nothing is lost.
-                (self.log.history, self.log.trust, self.log.promised) =
-                    (history, Trust::Sound, term);
-                self.drop_log();
-            } else {
-                self.save(Change::Promise(term));
+        if last.index == 0 {
+            (self.log.history, self.log.promised) = (history, term);
+            // Nothing was committed before, so nothing is lost. But a damaged log can't vouch for that, if the proposal is late.
+            if self.log.trust != Trust::Damaged {
+                self.log.trust = Trust::Sound;
             }
+            self.drop_log();
+        } else {
+            self.save(Change::Promise(term));
+        }
+        if let Phase::Voting(ballot) = &mut self.phase {
             ballot.promise = Some(self.saves.issued);
         }
-        self.phase = Phase::Voting(Box::new(ballot));
     }
 
     /// Returns false for the proposal of another history. A member with an empty log joins the history that has the most members.
@@ -333,57 +455,84 @@ impl Replica {
         own == id && (proposal.history.forced >= self.log.history.forced || self.log.is_empty())
     }
 
-    /// Sends this member's promise once it is stored, and no other node holds a lease from it: that node might miss the new term.
-    pub(super) fn send_promise(&mut self, now: Duration) {
+    /// Sends this member's promise once it is stored.
+    pub(super) fn send_promise(&mut self) {
         let Phase::Voting(ballot) = &mut self.phase else {
             return;
         };
-        let is_leased = self.leases.holders(now).next().is_some();
         if ballot
             .promise
-            .take_if(|id| *id <= self.saves.done && !is_leased)
-            .is_some()
+            .take_if(|id| *id <= self.saves.done)
+            .is_none()
         {
-            let promised = Message::Promised {
-                term: ballot.proposal.term,
-                disk: self.disk,
-                is_witness: self.log.trust != Trust::Damaged,
-            };
-            self.send(&promised);
+            return;
+        }
+        let (to, term, disk) = (ballot.proposer, ballot.proposal.term, self.disk);
+        let is_witness = self.log.trust != Trust::Damaged;
+        self.note_progress();
+        if to == self.config.me {
+            self.on_promised((to, disk), term, is_witness);
+        } else {
+            self.send(
+                to,
+                &Message::Promised {
+                    term,
+                    disk,
+                    is_witness,
+                },
+            );
         }
     }
 
     pub(super) fn on_promised(
         &mut self,
-        now: Duration,
         (from, disk): (u32, DiskId),
         term: Term,
         is_witness: bool,
     ) {
         if let Phase::Voting(ballot) = &mut self.phase
-            && ballot.proposal.term == term
-            && ballot.on_promised(from, disk, is_witness)
-            && let Phase::Voting(ballot) = replace(&mut self.phase, Phase::Detached)
+            && (ballot.proposer, ballot.proposal.term) == (self.config.me, term)
         {
-            if self.log.promised > term {
-                // The proposer didn't know of this promise.
-                self.discover(now, None);
-                self.send(&Message::Restart(self.history_id(), Reason::LeftOut));
+            if ballot.on_promised(from, disk, is_witness) {
+                let proposal = ballot.proposal.clone();
+                self.lead(proposal);
             } else {
-                self.follow(now, ballot.proposer, ballot.proposal);
+                self.promise_if_decisive();
             }
         }
     }
 
-    /// Follows a term that a majority has agreed to.
-    fn follow(&mut self, now: Duration, proposer: u32, proposal: Proposal) {
+    pub(super) fn on_admission(&mut self, from: u32, admission: Admission) {
+        let proposal = &admission.proposal;
+        if proposal.term < self.log.promised || !self.is_for_this_member(proposal) {
+            return;
+        }
+        if admission.session != self.session {
+            // The sequencer has an outdated hello. Its last entry may be older than what this member has acknowledged since.
+            return self.greet(from);
+        }
+        // A sequencer that was given up mustn't break off the vote on its successor by coming back for a moment.
+        let is_outdated = match &self.phase {
+            Phase::Discovering(discovery) => discovery.shuns == Some(proposal.term),
+            Phase::Voting(ballot) => proposal.term < ballot.proposal.term,
+            Phase::Following(_) | Phase::Detached => false,
+        };
+        if !is_outdated {
+            self.follow(from, admission);
+            self.resume_requests();
+        }
+    }
+
+    /// Follows a term that a majority has agreed to. The member may have followed the same term before.
+    pub(super) fn follow(&mut self, sequencer: u32, admission: Admission) {
         let Proposal {
             history,
             term,
             last,
-            voters,
             ..
-        } = proposal;
+        } = admission.proposal;
+        let was_following = self.phase.following().is_some_and(|it| it.term == term);
+        self.end_term();
         if self.log.promised < term {
             self.save(Change::Promise(term));
         }
@@ -393,108 +542,119 @@ impl Replica {
             }
             self.save(Change::Trust(history, self.log.trust.min(Trust::Blank)));
         }
+        // Only the sequencer makes entries of this term, so a log that ends in one is a beginning of the term's log.
+        let is_in_term = self.log.last().term == term;
         let applied = self
             .log
             .position(self.known_committed())
             .unwrap_or_default();
-        if applied > last || applied.index > last.index {
-            self.diverge();
+        if !is_in_term && (applied > last || applied.index > last.index) {
+            return self.diverge();
         }
-        if self.log.base.is_some() && (last.index == 0 || self.log.is_empty()) {
+        if !is_in_term && self.log.base.is_some() && (last.index == 0 || self.log.is_empty()) {
             // This first state may be from an attempt at the first start that has failed.
             self.drop_log();
         }
-        let mut following = Following::new(term, last.index + 1, proposer);
-        following.note_disk(self.config.me, self.disk);
-        // The first state is the proposer's.
-        following.is_matched =
-            self.log.contains(last) || last.index == 0 && proposer == self.config.me;
-        if following.is_matched && self.log.last() != last {
+        // The first state is the sequencer's.
+        let founds = last.index == 0 && sequencer == self.config.me;
+        let is_matched = is_in_term || self.log.contains(last) || founds;
+        if is_matched && !is_in_term && self.log.last() != last {
             self.save(Change::Truncate(last.index));
         }
-        self.tail.resume(last);
-        self.voters.clone_from(&voters);
+        let mut following = Following {
+            term,
+            sequencer,
+            admission: admission.number,
+            first: last.index + 1,
+            joined: admission.end.max(last.index + 1),
+            is_matched,
+            ..Following::default()
+        };
+        if is_in_term {
+            // The new admission needs a new report of the entries that the log already has.
+            let end = self.log.last().index;
+            match self.saves.pending.back_mut() {
+                Some(save) => save.stores = Some((term, end)),
+                None => following.saved = end,
+            }
+        }
+        self.tail.resume(admission.after);
         self.phase = Phase::Following(Box::new(following));
-        self.note_progress(now);
-        self.append(EntryKind::Voters(voters));
-        self.on_reminder(now);
-        self.resume_commands();
-    }
-
-    pub(super) fn on_restart(&mut self, now: Duration, id: Option<u64>, reason: Reason) {
-        let own = self.history_id();
-        let (term, is_established) = match &self.phase {
-            Phase::Voting(ballot) => (Some(ballot.proposal.term), false),
-            Phase::Following(following) => (Some(following.term), following.is_established()),
-            Phase::Discovering(_) | Phase::Detached => (None, false),
-        };
-        let forced = match reason {
-            _ if id.is_some() && own.is_some() && id != own => return,
-            Reason::Timeout(of) if of == term && !is_established => None,
-            Reason::Force(voters) if !is_established => Some(voters),
-            Reason::LeftOut => None,
-            Reason::Timeout(_) | Reason::Force(_) => return,
-        };
-        self.failed_attempts += 1;
-        // A member that hangs sends no new hello, so it isn't chosen again.
-        // The members that ignore this message keep their hellos.
-        let voters = &self.committed_voters;
-        self.hellos.retain(|node, hello| {
-            hello.id().is_some() && id.or(own).is_some() && hello.id() != id.or(own)
-                || voters.has_retired(*node, hello.disk, hello.generation)
-        });
-        self.discover(now, forced);
+        self.on_roster(admission.roster);
+        self.damping.on_term(self.now, term);
+        if !was_following {
+            let nodes: Vec<u32> = self.links.nodes().collect();
+            for node in nodes {
+                self.greet(node);
+            }
+        }
     }
 
     /// Lets these members go on as the only voters, from the most complete log among the present members. [`Output::Voters`] reports
     /// success. Does nothing while a majority follows a term.
     ///
     /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut out](Stop::ShutOut).
-    pub fn force(&mut self, voters: BTreeSet<u32>) {
-        if !voters.is_empty() {
-            self.are_voters_reported = false;
-            self.send(&Message::Restart(self.history_id(), Reason::Force(voters)));
+    pub fn force(&mut self, now: Duration, voters: BTreeSet<u32>) {
+        if voters.is_empty() || matches!(self.phase, Phase::Detached) {
+            return;
+        }
+        (self.now, self.are_voters_reported) = (now, false);
+        self.on_force(voters.clone());
+        let (nodes, message) = (
+            self.links.nodes().collect::<Vec<_>>(),
+            Message::Force(voters),
+        );
+        for node in nodes {
+            self.send(node, &message);
         }
     }
 
-    /// Returns true if a term could begin, or has begun, but no majority has stored its first entry.
+    pub(super) fn on_force(&mut self, voters: BTreeSet<u32>) {
+        match &self.phase {
+            Phase::Following(it) if it.is_established() => return,
+            Phase::Voting(ballot) if ballot.proposal.needs_all => return,
+            Phase::Discovering(_) => self.note_progress(),
+            _ => self.discover(),
+        }
+        if let Phase::Discovering(discovery) = &mut self.phase {
+            discovery.forced = Some(voters);
+        }
+        self.propose_term();
+    }
+
+    /// Returns true if a new term should be about to begin.
     fn is_stuck(&self) -> bool {
         match &self.phase {
             Phase::Detached => false,
             Phase::Discovering(discovery) => {
-                discovery.sees_term || self.election().is_some() && self.obstacle().is_none()
+                discovery.shuns.is_some() || self.election().is_some() && self.obstacle().is_none()
             }
             Phase::Voting(_) => true,
-            Phase::Following(following) => !following.is_established(),
+            Phase::Following(_) => self.sequencer().is_some_and(|it| it.handover.is_some()),
         }
     }
 
     pub(super) fn term_timeout(&self) -> Option<Duration> {
-        let step = match &self.phase {
+        let grace = match &self.phase {
             Phase::Discovering(discovery) => discovery.grace,
-            Phase::Voting(ballot) if ballot.promise.is_some() => self.leases.next_expiry(),
             _ => None,
         };
-        step.into_iter()
-            .chain(self.is_stuck().then_some(self.retry_at))
-            .min()
+        let retry = self.is_stuck().then_some(self.retry_at);
+        grace.into_iter().chain(retry).min()
     }
 
-    pub(super) fn on_term_timeout(&mut self, now: Duration) {
-        self.propose_term(now);
-        self.send_promise(now);
-        if now < self.retry_at || !self.is_stuck() {
+    pub(super) fn on_term_timeout(&mut self) {
+        self.propose_term();
+        if self.now < self.retry_at || !self.is_stuck() {
             return;
         }
-        self.note_progress(now);
-        let reason = match &self.phase {
-            Phase::Discovering(discovery) if discovery.sees_term => Reason::LeftOut,
+        if matches!(&self.phase, Phase::Voting(it) if it.promise.is_some() && it.proposer != self.config.me)
+        {
             // Another attempt would only give this member's disk more to do.
-            _ if self.saves.done < self.saves.issued => return,
-            Phase::Voting(ballot) => Reason::Timeout(Some(ballot.proposal.term)),
-            Phase::Following(following) => Reason::Timeout(Some(following.term)),
-            Phase::Discovering(_) | Phase::Detached => Reason::Timeout(None),
-        };
-        self.send(&Message::Restart(self.history_id(), reason));
+            return self.note_progress();
+        }
+        self.failed_attempts += 1;
+        // A member that hangs sends no new hello, so it isn't chosen again.
+        self.begin_discovery(None, None);
     }
 }

@@ -9,16 +9,17 @@ use core::time::Duration;
 use super::{Phase, Replica};
 use crate::following::Following;
 use crate::log::EntryKind;
-use crate::message::TermMessage;
+use crate::message::Request;
 use crate::output::{Output, Stop};
 use crate::voter::{Identity, Voter, Voters};
 
 impl Replica {
     /// Adds or removes a voter: [`Output::Voters`] reports when the change is committed. It waits while too few of the new voters have
     /// caught up. The log decides between conflicting changes.
-    pub fn change_voter(&mut self, node: u32, votes: bool) {
+    pub fn change_voter(&mut self, now: Duration, node: u32, votes: bool) {
+        self.now = now;
         self.requested_changes.insert(node, votes);
-        self.propose_voters();
+        self.advance();
     }
 
     /// Cancels [`Replica::change_voter`]. The change may happen nevertheless.
@@ -28,7 +29,8 @@ impl Replica {
 
     /// Changes the voters to these, one at a time, in place of all earlier requests; `None` cancels those. Call it again after
     /// [`Output::Voters`].
-    pub fn follow_voters(&mut self, wanted: Option<&BTreeSet<u32>>) {
+    pub fn follow_voters(&mut self, now: Duration, wanted: Option<&BTreeSet<u32>>) {
+        self.now = now;
         let changes = |wanted: &BTreeSet<u32>| {
             let differing = wanted ^ &self.voters.nodes();
             differing
@@ -37,7 +39,7 @@ impl Replica {
                 .collect()
         };
         self.requested_changes = wanted.map(changes).unwrap_or_default();
-        self.propose_voters();
+        self.advance();
     }
 
     /// Replaces the voters of [`Config::new`](crate::Config::new), which only matter until the first start.
@@ -48,7 +50,8 @@ impl Replica {
         self.config.voters.clone_from(voters);
         if matches!(self.phase, Phase::Detached | Phase::Discovering(_)) {
             self.voters = self.logged_voters();
-            self.repeat_first_hello(now);
+            self.now = now;
+            self.repeat_first_hello();
         }
     }
 
@@ -108,16 +111,17 @@ impl Replica {
             && let Some(voters) = self.next_voters(following)
         {
             assert!(self.voters.may_become(&voters), "majorities don't overlap");
-            self.send_in_term(TermMessage::Voters { after, voters });
             if let Phase::Following(following) = &mut self.phase {
                 following.proposed = after;
+                following.probes.request();
             }
+            self.request(Request::Voters { after, voters });
         }
     }
 
     /// Returns the next change that this member wants, and that a majority of the new voters is ready to store.
     fn next_voters(&self, following: &Following) -> Option<Voters> {
-        let is_ready = |node| following.stored_by(node) >= following.first;
+        let is_ready = |node| following.stored_by(node) > 0;
         let generation = self.log.history.generation_after(following.voters_index);
         let with_disk = |node, disk| self.voters.with(node, Some(Voter { disk, generation }));
         let me = self.config.me;
@@ -150,7 +154,7 @@ impl Replica {
             .find(|voters| following.is_majority(voters, is_ready))
     }
 
-    /// Applies a change of voters unless another one came first.
+    /// Appends a change of voters, as the sequencer, unless another one came first.
     pub(super) fn on_voters(&mut self, after: u64, voters: Voters) {
         if let Phase::Following(following) = &mut self.phase
             && after == following.voters_index
@@ -158,8 +162,8 @@ impl Replica {
         {
             following.voters_index = self.tail.end().index + 1;
             self.voters.clone_from(&voters);
-            if !voters.has_vote(self.config.me, self.disk) {
-                self.leases.end();
+            if let Some(sequencer) = &mut following.sequencing {
+                sequencer.publish_roster();
             }
             self.append(EntryKind::Voters(voters));
             self.resume_commands();

@@ -1,9 +1,12 @@
-//! Replicas on a model of the ring, checked for linearizability: random schedules, and stories of operators.
+//! Replicas on a model of the network, checked for linearizability: random schedules, and stories of operators.
 
+mod limping;
 mod operators;
 mod world;
 
 use std::collections::BTreeSet;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
 use ringwright_replica::Trust;
 use world::{Disk, POISON, World};
@@ -35,7 +38,12 @@ impl Schedule {
             }
         }
         for ring in rings.iter().filter(|ring| !ring.is_empty()) {
-            world.form_ring(ring);
+            // A ring may stand still, or lose members that are well.
+            match world.random(8) {
+                0 => world.partition(ring),
+                1 => world.report_ring(ring),
+                _ => world.form_ring(ring),
+            }
         }
     }
 
@@ -87,6 +95,7 @@ impl Schedule {
                 world.command(at, Some(POISON));
                 return world.handle_outputs(at);
             }
+            (13, _) => return world.repeat_old_datagrams(),
             (0..=10, false) => world.start(at),
             _ => {}
         }
@@ -98,9 +107,10 @@ impl Schedule {
         let world = &mut self.world;
         let (node, votes) = (world.random(world.hosts.len()), world.random(2) == 0);
         let (has_company, is_poison) = (world.random(4) == 0, world.random(60) == 0);
+        let now = world.clock(at);
         match &mut world.hosts[at].replica {
             Some(replica) if kind == 21 && self.changes => {
-                replica.change_voter(u32::try_from(node).unwrap(), votes);
+                replica.change_voter(now, u32::try_from(node).unwrap(), votes);
             }
             _ if kind > 6 => world.read(at),
             _ => {
@@ -147,15 +157,15 @@ fn play(seed: u64) -> World {
     if is_founded {
         schedule.world.run(|_| false);
     }
-    let fail_every = 60 + schedule.world.random(500);
-    for _ in 0..4000 {
+    let fail_every = 200 + schedule.world.random(1800);
+    for _ in 0..16_000 {
         let world = &mut schedule.world;
-        world.now += u32::try_from(world.random(5)).unwrap();
+        world.now += u32::from(world.random(3) == 0);
         let at = world.random(count);
         match world.random(fail_every) {
             0 => schedule.fail(),
             kind @ 1..=21 => schedule.request(at, kind),
-            _ => _ = world.step(at),
+            _ => world.step(at),
         }
     }
     if is_founded && !schedule.changes {
@@ -163,9 +173,13 @@ fn play(seed: u64) -> World {
     }
     let mut world = schedule.world;
     world.connect(0..count);
-    for (at, host) in world.hosts.iter().enumerate() {
-        let is_answered = host.commands.is_empty() && host.reads.is_empty();
-        assert!(is_answered, "host {at} waits:\n{}", world.describe());
+    if !schedule.changes {
+        world.assert_answered();
+        world.limp();
+        world.connect(0..count);
+    }
+    world.assert_answered();
+    for at in 0..count {
         assert_eq!(
             world.list_of(at),
             Some(&world.list),
@@ -194,16 +208,29 @@ fn every_schedule_is_linearizable() {
         number("RINGWRIGHT_SEED", 0),
         number("RINGWRIGHT_SCHEDULES", SCHEDULES),
     );
-    let (mut answered, mut from_leases, mut loads) = (0, 0, 0);
-    for seed in first..first + count {
-        let world = std::panic::catch_unwind(|| play(seed)).unwrap_or_else(|panic| {
-            eprintln!("in schedule {seed}");
-            std::panic::resume_unwind(panic);
-        });
-        answered += world.answered as u64;
-        from_leases += world.from_leases as u64;
-        loads += world.loads as u64;
-    }
+    let (next, totals) = (AtomicU64::new(first), [0; 3].map(AtomicU64::new));
+    let work = || {
+        let seeds = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
+        for seed in seeds.take_while(|seed| *seed < first + count) {
+            let world = std::panic::catch_unwind(|| play(seed)).unwrap_or_else(|panic| {
+                eprintln!("in schedule {seed}");
+                next.store(first + count, Relaxed);
+                std::panic::resume_unwind(panic);
+            });
+            for (total, more) in totals
+                .iter()
+                .zip([world.answered, world.from_leases, world.loads])
+            {
+                total.fetch_add(more as u64, Relaxed);
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(work);
+        }
+    });
+    let [answered, from_leases, loads] = totals.map(AtomicU64::into_inner);
     println!(
         "{answered} commands and reads answered, {from_leases} of them under leases; {loads} snapshots loaded"
     );

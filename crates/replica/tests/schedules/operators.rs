@@ -91,7 +91,7 @@ fn after_a_majority_is_gone_an_operator_decides_and_shuts_it_out() {
         world.connect([0]);
         assert_eq!(obstacle(&world, 0), Some(Obstacle::NoMajority));
         world.is_lossy = true;
-        world.hosts[0].replica.as_mut().unwrap().force([0].into());
+        world.force(0, [0].into());
         assert!(world.commits(0));
         let list = world.list_of(0).cloned();
         world.connect(0..3);
@@ -117,12 +117,7 @@ fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
         }
         world.connect(0..3);
         assert!((0..3).all(|at| obstacle(&world, at) == Some(Obstacle::TooDamaged)));
-        world.hosts[2]
-            .replica
-            .as_mut()
-            .unwrap()
-            .force([0, 1, 2].into());
-        world.handle_outputs(2);
+        world.force(2, [0, 1, 2].into());
         assert!(world.commits(1));
         assert_eq!(world.list_of(2).unwrap().len(), 4);
     }

@@ -1,4 +1,4 @@
-//! Hosts with replicas on a model of the ring. Each host's clock runs up to 4 % too fast or too slow.
+//! Hosts with replicas on a network that loses, repeats and reorders datagrams. Each host's clock runs up to 4 % too fast or too slow.
 //!
 //! The state is a list. Each command appends a number and returns its position. The positions order all commands, so a history is
 //! linearizable (Herlihy and Wing, "Linearizability", 1990) if no command gets a position before one that was answered earlier, and no
@@ -49,13 +49,6 @@ impl List {
     }
 }
 
-/// An event that all members of a ring receive in the same order.
-#[derive(Clone)]
-enum Delivery {
-    Members(BTreeSet<u32>),
-    Message(u32, Vec<u8>),
-}
-
 #[derive(Clone, Default)]
 pub(crate) struct Disk {
     pub(crate) records: Vec<Record>,
@@ -101,12 +94,12 @@ pub(crate) struct Host {
     /// Work on snapshots, which ends in any order; with the list at the beginning of a compaction.
     jobs: Vec<(Output, Option<List>)>,
     download: Vec<u8>,
-    /// Messages that wait for the token.
-    outbox: VecDeque<Vec<u8>>,
-    /// Direct messages on their way here, with their senders. They are lost, repeated and reordered, and outlast rings.
-    direct: Vec<(u32, Vec<u8>)>,
-    ring: usize,
-    delivered: usize,
+    /// The datagrams on their way here, with their senders. Some outlast partitions and processes.
+    datagrams: VecDeque<(u32, Vec<u8>)>,
+    /// The number of its partition. Datagrams stay within a partition.
+    partition: usize,
+    /// The members that its ring is about to report.
+    members: Option<BTreeSet<u32>>,
     /// Pending commands and reads, each with the number of positions known when it began.
     pub(crate) commands: BTreeMap<u64, usize>,
     pub(crate) reads: BTreeMap<u64, usize>,
@@ -117,6 +110,8 @@ pub(crate) struct Host {
     /// True while its replica does nothing, or its disk doesn't; the ring goes on.
     pub(crate) hangs: bool,
     pub(crate) is_full: bool,
+    /// The share of the datagrams from and to it that is lost besides the usual ones, in fifths.
+    pub(crate) lost_fifths: usize,
     /// True if the next snapshot that the running replica loads turns out to be damaged. The log is then lost, but keeps its identity.
     pub(crate) has_rotten_snapshot: bool,
     /// Why its replica has ended.
@@ -128,14 +123,22 @@ pub(crate) struct World {
     random: u64,
     /// Milliseconds since the start.
     pub(crate) now: u32,
-    lease: Duration,
+    pub(crate) lease: Duration,
     pub(crate) hosts: Vec<Host>,
-    rings: Vec<Vec<Delivery>>,
+    /// The number of partitions so far.
+    partitions: usize,
+    /// One of this many datagrams is lost, one is repeated, and one overtakes others.
+    pub(crate) reliability: usize,
+    /// True if replicas start with so little room for entries that they often have to fetch some.
+    pub(crate) has_tiny_buffers: bool,
+    /// Datagrams that may arrive again, with their senders and receivers.
+    stragglers: Vec<(usize, usize, Vec<u8>)>,
     /// The longest list that any replica has.
     pub(crate) list: Vec<u64>,
     /// The highest position returned to any client.
     pub(crate) known: usize,
-    requests: u64,
+    /// The number of commands and reads so far, which is also the number of the last read.
+    pub(crate) requests: u64,
     pub(crate) answered: usize,
     /// Reads answered by one replica under a lease, and snapshots that were fetched or loaded again.
     pub(crate) from_leases: usize,
@@ -154,9 +157,10 @@ impl World {
     pub(crate) fn new(seed: u64, count: usize) -> Self {
         let mut world = Self {
             random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
-            lease: Duration::from_millis(200 << (seed % 5)),
+            lease: Duration::from_millis(50 << (seed % 5)),
             hosts: (0..count).map(|_| Host::default()).collect(),
-            rings: vec![Vec::new()],
+            has_tiny_buffers: true,
+            reliability: 8 << (seed % 7),
             ..Self::default()
         };
         for host in 0..count {
@@ -177,7 +181,7 @@ impl World {
     }
 
     /// Returns the time on the host's clock.
-    fn clock(&self, at: usize) -> Duration {
+    pub(crate) fn clock(&self, at: usize) -> Duration {
         self.hosts[at].millisecond * self.now
     }
 
@@ -185,9 +189,14 @@ impl World {
         let now = self.clock(at);
         let config = Config::new(id(at), 0..id(self.hosts.len()), self.random)
             .with_log_bytes(128 * (5 + self.random(40)))
-            .with_buffer_bytes(128 << self.random(8))
+            .with_buffer_bytes(
+                128 << if self.has_tiny_buffers {
+                    self.random(8)
+                } else {
+                    10
+                },
+            )
             .with_part_bytes(16 << self.random(8))
-            .with_direct(self.random(8) > 0)
             .with_lease(self.lease);
         let host = &mut self.hosts[at];
         let log = host.disk.log();
@@ -204,25 +213,64 @@ impl World {
         let host = &mut self.hosts[at];
         *host = Host {
             disk: std::mem::take(&mut host.disk),
+            datagrams: std::mem::take(&mut host.datagrams),
+            partition: host.partition,
             millisecond: host.millisecond,
             stop: host.stop,
             ..Host::default()
         };
     }
 
-    /// Forms a ring of these hosts.
+    /// Connects only these hosts with each other, and gives them a ring.
     pub(crate) fn form_ring(&mut self, hosts: &BTreeSet<usize>) {
-        let ring = self.rings.len();
-        self.rings.push(vec![Delivery::Members(
-            hosts.iter().copied().map(id).collect(),
-        )]);
+        self.partition(hosts);
+        self.report_ring(hosts);
+    }
+
+    /// Connects only these hosts with each other. Their rings don't notice.
+    pub(crate) fn partition(&mut self, hosts: &BTreeSet<usize>) {
+        self.partitions += 1;
         for at in hosts {
-            let host = &mut self.hosts[*at];
-            (host.ring, host.delivered) = (ring, 0);
-            // One that hangs doesn't learn of it.
-            if let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) {
-                replica.on_break();
-            }
+            self.hosts[*at].partition = self.partitions;
+        }
+    }
+
+    /// Gives these hosts a ring of their own, whichever hosts they can reach.
+    pub(crate) fn report_ring(&mut self, hosts: &BTreeSet<usize>) {
+        for at in hosts {
+            self.hosts[*at].members = Some(hosts.iter().copied().map(id).collect());
+        }
+    }
+
+    fn transmit(&mut self, from: usize, to: usize, datagram: &[u8]) {
+        let (dice, place) = (self.random(self.reliability), self.random(64));
+        let fifths = self.hosts[from].lost_fifths.max(self.hosts[to].lost_fifths);
+        if fifths > 0 && self.random(5) < fifths {
+            return;
+        }
+        let partition = self.hosts[from].partition;
+        let host = &mut self.hosts[to];
+        // The socket of a host that hangs fills up.
+        if host.partition != partition || dice == 0 || host.datagrams.len() > 200 {
+            return;
+        }
+        for _ in 0..=usize::from(dice == 1) {
+            let len = host.datagrams.len();
+            let place = if dice < 3 { place.min(len) } else { len };
+            host.datagrams.insert(place, (id(from), datagram.to_vec()));
+        }
+        if dice == 3 {
+            self.stragglers.push((from, to, datagram.to_vec()));
+        }
+    }
+
+    /// Lets copies of some earlier datagrams arrive, however old they are.
+    pub(crate) fn repeat_old_datagrams(&mut self) {
+        let first = self.random(self.stragglers.len() + 1);
+        for (from, to, datagram) in self.stragglers.iter().skip(first).take(30) {
+            self.hosts[*to]
+                .datagrams
+                .push_back((id(*from), datagram.clone()));
         }
     }
 
@@ -250,10 +298,11 @@ impl World {
     }
 
     pub(crate) fn handle_outputs(&mut self, at: usize) {
+        let now = self.clock(at);
         while let Some(output) = self.hosts[at]
             .replica
             .as_mut()
-            .and_then(Replica::poll_output)
+            .and_then(|it| it.poll_output(now))
         {
             self.handle(at, output);
         }
@@ -289,14 +338,7 @@ impl World {
     fn handle(&mut self, at: usize, output: Output) {
         let host = &mut self.hosts[at];
         match output {
-            Output::Send(message) => host.outbox.push_back(message),
-            Output::SendDirect(message) => {
-                for to in 0..self.hosts.len() {
-                    let copies = [0, 1, 1, 1, 1, 1, 1, 2][self.random(8)];
-                    let copies = std::iter::repeat_n((id(at), message.clone()), copies);
-                    self.hosts[to].direct.extend(copies);
-                }
-            }
+            Output::Send { to, bytes } => self.transmit(at, to as usize, &bytes),
             Output::Save { id, record } => host.unsaved.push_back((id, record)),
             Output::Apply(_) | Output::Compact(_) | Output::Load { .. } | Output::Read(_) => {
                 host.work.push_back(output);
@@ -315,7 +357,12 @@ impl World {
             }
             Output::Stop(why) => {
                 host.stop = Some(why);
+                let partition = host.partition;
                 self.crash(at);
+                let is_mate = |it: &usize| {
+                    self.hosts[*it].replica.is_some() && self.hosts[*it].partition == partition
+                };
+                self.report_ring(&(0..self.hosts.len()).filter(is_mate).collect());
             }
             Output::Answer { number, answer } => {
                 let before = host.commands.remove(&number).unwrap();
@@ -415,30 +462,62 @@ impl World {
         }
     }
 
-    /// Handles one event at a host. Returns false if there is none, and none will come by itself.
-    pub(crate) fn step(&mut self, at: usize) -> bool {
+    /// Gives each host up to ten steps, and moves the clock on. Returns false if the hosts have run out of work.
+    pub(crate) fn work_for_a_millisecond(&mut self) -> bool {
+        let is_busy = (0..10).all(|_| {
+            let busy: Vec<usize> = (0..self.hosts.len())
+                .filter(|at| self.is_busy(*at))
+                .collect();
+            for &at in &busy {
+                self.step(at);
+            }
+            !busy.is_empty()
+        });
+        self.now += 1;
+        is_busy
+    }
+
+    /// Returns true if a host has something to do now.
+    fn is_busy(&self, at: usize) -> bool {
+        let host = &self.hosts[at];
+        let has_work = !host.datagrams.is_empty()
+            || !host.work.is_empty()
+            || !host.jobs.is_empty()
+            || host.members.is_some();
+        let is_due = || {
+            host.replica
+                .as_ref()
+                .and_then(Replica::poll_timeout)
+                .is_some_and(|it| it <= self.clock(at))
+        };
+        host.replica.is_some()
+            && !host.hangs
+            && (has_work || !host.unsaved.is_empty() && !host.is_full || is_due())
+    }
+
+    /// Handles one event at a host, or by chance none.
+    pub(crate) fn step(&mut self, at: usize) {
         let (kind, now) = (self.random(5), self.clock(at));
-        let chosen = self.random(1 + 2 * self.hosts[at].direct.len());
+        let is_received = self.random(1 + 2 * self.hosts[at].datagrams.len()) > 0;
         let host = &mut self.hosts[at];
         let Some(replica) = host.replica.as_mut().filter(|_| !host.hangs) else {
-            return false;
+            return;
         };
-        let ring = &mut self.rings[host.ring];
-        let has_event = host.delivered < ring.len();
+        let has_event = !host.datagrams.is_empty();
         let may_save = !host.unsaved.is_empty() && !host.is_full;
         let timeout = replica.poll_timeout();
-        if host.delivered == 0 && has_event {
-            replica.on_break();
-        }
         if timeout.is_some_and(|time| time <= now) {
             replica.on_timeout(now);
-            assert!(
-                replica.poll_timeout().is_none_or(|time| time > now),
-                "host {at} spins"
-            );
-        } else if chosen < host.direct.len() {
-            let (from, message) = host.direct.swap_remove(chosen);
-            replica.on_direct(now, from, &message);
+            self.handle_outputs(at);
+            let timeout = self.hosts[at]
+                .replica
+                .as_ref()
+                .and_then(Replica::poll_timeout);
+            assert!(timeout.is_none_or(|time| time > now), "host {at} spins");
+        } else if let Some(members) = host.members.take_if(|_| kind == 1) {
+            replica.on_members(now, &members);
+        } else if let Some((from, datagram)) = host.datagrams.pop_front_if(|_| is_received) {
+            assert!(replica.on_datagram(now, from, &datagram));
         } else if !host.work.is_empty() && (kind == 4 || !has_event && kind == 3) {
             self.work(at);
         } else if may_save && (kind == 0 || !has_event && kind < 3) {
@@ -450,33 +529,32 @@ impl World {
                 host.disk.records.push(record);
                 replica.on_saved(now, id);
             }
-        } else if !host.outbox.is_empty() && (kind == 1 || !has_event && kind != 2) {
-            ring.push(Delivery::Message(id(at), host.outbox.pop_front().unwrap()));
         } else if !host.jobs.is_empty() && kind == 2 {
             self.finish_job(at);
-        } else if let Some(event) = ring.get(host.delivered).cloned() {
-            host.delivered += 1;
-            match event {
-                Delivery::Members(members) => replica.on_members(now, &members),
-                Delivery::Message(from, message) => replica.on_message(now, from, &message),
-            }
         } else {
-            return timeout.is_some()
-                || may_save
-                || !host.outbox.is_empty()
-                || !host.direct.is_empty()
-                || !host.work.is_empty()
-                || !host.jobs.is_empty();
+            return;
         }
         self.handle_outputs(at);
-        true
     }
 
     /// Runs until `is_done`, or until nothing is left to do; at most five minutes.
     pub(crate) fn run(&mut self, is_done: impl Fn(&Self) -> bool) {
         let end = self.now + 300_000;
-        while !is_done(self) && (0..self.hosts.len()).fold(false, |any, at| self.step(at) | any) {
-            self.now += 2;
+        while !is_done(self) {
+            if !self.work_for_a_millisecond() {
+                let due = |host: &Host| {
+                    let at = host
+                        .replica
+                        .as_ref()
+                        .filter(|_| !host.hangs)?
+                        .poll_timeout()?;
+                    u32::try_from(at.as_nanos().div_ceil(host.millisecond.as_nanos())).ok()
+                };
+                match self.hosts.iter().filter_map(due).min() {
+                    Some(at) => self.now = self.now.max(at),
+                    None => return,
+                }
+            }
             assert!(self.now < end, "no end:\n{}", self.describe());
         }
     }
@@ -485,13 +563,24 @@ impl World {
     pub(crate) fn connect(&mut self, hosts: impl IntoIterator<Item = usize>) {
         let hosts: BTreeSet<usize> = hosts.into_iter().collect();
         for &at in &hosts {
-            (self.hosts[at].hangs, self.hosts[at].is_full) = (false, false);
+            let host = &mut self.hosts[at];
+            (host.hangs, host.is_full, host.lost_fifths) = (false, false, 0);
             if self.hosts[at].replica.is_none() {
                 self.start(at);
             }
         }
+        for other in (0..self.hosts.len()).filter(|it| !hosts.contains(it)) {
+            self.form_ring(&[other].into());
+        }
         self.form_ring(&hosts);
         self.run(|_| false);
+    }
+
+    /// Forces these voters to go on, at a host.
+    pub(crate) fn force(&mut self, at: usize, voters: BTreeSet<u32>) {
+        let now = self.clock(at);
+        self.hosts[at].replica.as_mut().unwrap().force(now, voters);
+        self.handle_outputs(at);
     }
 
     /// Issues a command, and returns true if it is answered.
@@ -501,6 +590,13 @@ impl World {
         self.handle_outputs(at);
         self.run(|_| false);
         self.answered > answered
+    }
+
+    pub(crate) fn assert_answered(&self) {
+        for (at, host) in self.hosts.iter().enumerate() {
+            let is_answered = host.commands.is_empty() && host.reads.is_empty();
+            assert!(is_answered, "host {at} waits:\n{}", self.describe());
+        }
     }
 
     pub(crate) fn list_of(&self, at: usize) -> Option<&Vec<u64>> {

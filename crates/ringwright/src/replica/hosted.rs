@@ -254,9 +254,7 @@ impl Hosted {
             Output::Failed(..) | Output::Differs { .. } | Output::Unrelated(_) => {
                 self.log_trouble(&output);
             }
-            Output::Send(_) | Output::SendDirect(_) => {
-                unreachable!("the node sends messages itself")
-            }
+            Output::Send { .. } => unreachable!("the node sends datagrams itself"),
         }
         Continue(())
     }

@@ -317,15 +317,17 @@ mod tests {
 
     /// Runs a single replica, and returns its records from the last whole log on.
     fn records() -> Vec<Record> {
-        let (config, now) = (Config::new(1, [1], 1), Duration::ZERO);
+        let (config, now) = (
+            Config::new(1, [1], 1).with_lease(Duration::ZERO),
+            Duration::ZERO,
+        );
         let mut replica = Replica::new(config, Log::default(), now);
         replica.on_members(now, &[1].into());
         let mut records = Vec::new();
         for command in [vec![1; 20], vec![2; 1500]] {
             replica.command(command);
-            while let Some(output) = replica.poll_output() {
+            while let Some(output) = replica.poll_output(now) {
                 match output {
-                    Output::Send(message) => replica.on_message(now, 1, &message),
                     Output::Apply(batch) => replica.on_applied(now, batch.run(&mut Nothing)),
                     Output::Compact(_) => replica.on_compacted::<()>(now, Ok(None)),
                     Output::Save { id, record } => {

@@ -30,6 +30,12 @@ pub(super) fn page(name: &str, status: &Status) -> String {
         "1 if the next step waits for this voter.",
         &awaited.collect::<Vec<_>>(),
     );
+    let orders = |node: &u32| (Some(*node), (status.sequencer == Some(*node)).into());
+    gauge(
+        "sequencer",
+        "1 if this voter puts the commands in order.",
+        &status.voters.iter().map(orders).collect::<Vec<_>>(),
+    );
     let lag = status.lag.iter().map(|(node, lag)| (Some(*node), *lag));
     gauge(
         "lag_entries",

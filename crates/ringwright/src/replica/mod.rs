@@ -43,7 +43,7 @@ pub(crate) use state::RegistryState;
 pub use state::{Checkpoint, Earlier, Machine, State, Storage, Stored};
 pub(crate) use worker::Progress;
 
-/// Default timeout of commands and reads. After the loss of a node, a fast ring recovers in less than a second.
+/// Default timeout of commands and reads. A sequencer that is lost is replaced in less than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Settings of a replica: see [`Node::replica`]. Await it to start the replica.

@@ -3,6 +3,8 @@
 //! The worlds and the times are those of the search in `ringwright-turmoil`. That search runs the production code, with its links, files
 //! and handles; this one runs the sans-IO node alone, and is many times as fast.
 
+mod limping;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::sync::OnceLock;
@@ -13,7 +15,7 @@ use ringwright_node::coordination::replica::Trust;
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
 
-use super::fault::{Fault, Kind};
+use super::fault::{DISTANCE, Fault, Kind};
 use super::judge::Judge;
 use super::machine::{Disk, HANG_TIMEOUT, LEADER, LEDGER, Machine, SHARDS};
 use crate::script::{Link, Store, Verb};
@@ -110,18 +112,8 @@ pub fn run(seed: u64) -> Result<Passed, String> {
             "\n{} nodes, a latency of {latency:?}, syncs of {sync:?}",
             run.hosts.len()
         );
-        for Fault {
-            kind,
-            node,
-            other,
-            start,
-            end,
-        } in &run.faults
-        {
-            let _ = write!(
-                why,
-                "\n  {start:7.3?} to {end:7.3?}: {kind:?} of node {node} (other: {other})"
-            );
+        for fault in &run.faults {
+            let _ = write!(why, "\n  {fault}");
         }
         why
     })?;
@@ -208,6 +200,7 @@ impl Run {
 
     fn play(&mut self) -> Result<(), String> {
         self.start()?;
+        self.limp()?;
         let (start, victims) = (self.now(), self.draw_faults());
         for host in self.hosts.values_mut() {
             host.backup = host.machine.disk.clone();
@@ -216,15 +209,9 @@ impl Run {
         if self.faults.iter().any(|it| it.kind == Kind::Cloned) {
             self.clone_cluster()?;
         }
-        let edges = self
-            .faults
-            .iter()
-            .enumerate()
-            .flat_map(|(at, it)| [(it.start, at), (it.end, at)]);
-        let edges: BTreeSet<_> = edges.collect();
         // In a slow network, a lease may run out before it has grown enough.
         self.must_keep_leases = self.link.delay <= Duration::from_millis(10);
-        for (time, at) in edges {
+        for (time, at) in self.edges() {
             self.pass_until(start + time)?;
             self.must_keep_leases &= Kind::BESIDE_THE_NODE.contains(&self.faults[at].kind);
             self.toggle(at);
@@ -243,6 +230,14 @@ impl Run {
             self.host(node).machine.open(LAST, &all, seed);
         }
         self.until_served(&rest, LAST)
+    }
+
+    /// Returns the times at which the faults begin and end, each with the fault's index.
+    fn edges(&self) -> BTreeSet<(Duration, usize)> {
+        let faults = self.faults.iter().enumerate();
+        faults
+            .flat_map(|(at, it)| it.edges().into_iter().map(move |time| (time, at)))
+            .collect()
     }
 
     /// Starts copies of all disks in another world, and keeps these disks once they serve.
@@ -295,6 +290,7 @@ impl Run {
                 other,
                 start,
                 end,
+                rhythm: kind.draw_rhythm(rng),
             });
         }
         victims.into_iter().collect()
@@ -406,6 +402,9 @@ impl Run {
             if self.has(from, Kind::Lossy) || self.has(to, Kind::Lossy) {
                 (link.loss, link.duplicate, link.reorder, link.late) =
                     (100, 50, 100, Duration::from_millis(200));
+            }
+            if self.has(from, Kind::Far) || self.has(to, Kind::Far) {
+                link.delay += DISTANCE;
             }
             if from != to {
                 self.world.apply(&Verb::Link {

@@ -1,0 +1,117 @@
+//! What only the sequencer of a term keeps: a queue for each follower, the read leases, and the reasons to hand its role over.
+
+use alloc::collections::BTreeSet;
+use core::time::Duration;
+
+use ringwright_map::VecMap;
+
+use crate::lease::Grants;
+use crate::message::Proposal;
+use crate::tail::Tail;
+use crate::voter::DiskId;
+
+/// A node counts as the only writer once no other node has issued a command or a read for this long.
+const SOLITUDE: Duration = Duration::from_secs(1);
+
+/// A member that the sequencer has admitted to its term.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Follower {
+    /// The session in the hello that it was admitted for.
+    pub(crate) session: u64,
+    /// The random number that its requests have to show. So nothing counts that it has sent before.
+    pub(crate) admission: u64,
+    /// The identity of its log.
+    pub(crate) disk: DiskId,
+    /// The entries that wait for room in its stream.
+    pub(crate) queue: Tail,
+    /// The committed index that it was last told.
+    pub(crate) committed: u64,
+    /// True if it lacks the latest [`Roster`](crate::message::Roster).
+    pub(crate) needs_roster: bool,
+}
+
+/// The sequencer orders no more entries, because another member is to take its role.
+#[derive(Clone, Debug, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Handover {
+    /// That member.
+    pub(crate) successor: u32,
+    /// True once the request to take over follows the last entry in the successor's stream.
+    pub(crate) is_told: bool,
+}
+
+/// Finds out whether all commands come from one node.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Writers {
+    /// The node that has last issued a command or a read.
+    node: u32,
+    /// When it did.
+    last_at: Duration,
+    /// When another node last did.
+    other_at: Duration,
+    /// The number of batches that the node has issued in a row, without a pause.
+    batches: u32,
+}
+
+impl Writers {
+    /// Begins a term. Any node may have been writing until now.
+    pub(crate) fn new(now: Duration) -> Self {
+        Self {
+            last_at: now,
+            other_at: now,
+            ..Self::default()
+        }
+    }
+
+    /// Records that a node has issued this number of batches of commands; 0 for a read.
+    pub(crate) fn note(&mut self, now: Duration, node: u32, batches: u32) {
+        if core::mem::replace(&mut self.node, node) != node {
+            (self.other_at, self.batches) = (self.last_at, 0);
+        } else if self.last_at + SOLITUDE <= now {
+            self.batches = 0;
+        }
+        (self.last_at, self.batches) = (now, self.batches.saturating_add(batches));
+    }
+
+    /// Returns the node that has been the only writer for at least this number of batches.
+    pub(crate) fn only(&self, batches: u32) -> Option<u32> {
+        let is_alone = self.other_at + SOLITUDE <= self.last_at;
+        (is_alone && self.batches >= batches).then_some(self.node)
+    }
+}
+
+/// The sequencer's part of a term.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Sequencer {
+    /// The proposal that a majority has agreed to.
+    pub(crate) proposal: Proposal,
+    /// The other members that follow the term, by node id.
+    pub(crate) followers: VecMap<u32, Follower>,
+    /// The nodes that were dropped for their silence. They don't count as members, even while the ring still has them.
+    pub(crate) dropped: BTreeSet<u32>,
+    /// The read leases.
+    pub(crate) grants: Grants,
+    /// When the read leases of earlier terms have expired; `None` afterwards. Nothing is committed until then.
+    pub(crate) commits_from: Option<Duration>,
+    /// The command at which each member has last panicked.
+    pub(crate) panicked: VecMap<u32, u64>,
+    /// When to tell the followers what each of them has stored; `None` if they know.
+    pub(crate) roster_due: Option<Duration>,
+    /// The nodes that issue commands.
+    pub(crate) writers: Writers,
+    /// `None` unless the role is being handed over.
+    pub(crate) handover: Option<Handover>,
+}
+
+impl Sequencer {
+    /// Has the roster sent to all followers as soon as their streams have room.
+    pub(crate) fn publish_roster(&mut self) {
+        self.roster_due = None;
+        for follower in self.followers.values_mut() {
+            follower.needs_roster = true;
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The latest entries of a term, while they wait for a member's log or for its stream.
+
+use alloc::collections::VecDeque;
+
+use crate::log::{Entry, Position};
+
+/// Consecutive entries.
+#[derive(Clone, Debug, Default, Hash)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Tail {
+    /// The position before the first of them.
+    before: Position,
+    /// The entries.
+    entries: VecDeque<Entry>,
+    /// The sum of their sizes.
+    pub(crate) bytes: usize,
+}
+
+impl Tail {
+    pub(crate) fn before(&self) -> Position {
+        self.before
+    }
+
+    /// Returns the position of the term's latest entry.
+    pub(crate) fn end(&self) -> Position {
+        Position {
+            term: self.entries.back().map_or(self.before.term, |it| it.term),
+            index: self.before.index + self.entries.len() as u64,
+        }
+    }
+
+    /// The next entry follows this position. The entries stay if they end there.
+    pub(crate) fn resume(&mut self, last: Position) {
+        if self.end() != last {
+            *self = Self {
+                before: last,
+                ..Self::default()
+            };
+        }
+    }
+
+    pub(crate) fn push(&mut self, entry: Entry) {
+        self.bytes += entry.size();
+        self.entries.push_back(entry);
+    }
+
+    /// Drops the oldest entries while there are more than `limit` bytes, but none after the index `stored`. A majority has these, so they
+    /// can be fetched.
+    pub(crate) fn trim(&mut self, limit: usize, stored: u64) {
+        while self.bytes > limit && self.before.index < stored && self.pop().is_some() {}
+    }
+
+    pub(crate) fn pop(&mut self) -> Option<Entry> {
+        let entry = self.entries.pop_front()?;
+        self.bytes -= entry.size();
+        (self.before.term, self.before.index) = (entry.term, self.before.index + 1);
+        Some(entry)
+    }
+}

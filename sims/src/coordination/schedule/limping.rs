@@ -1,0 +1,132 @@
+//! The first part of each schedule: a minority is sick, and the calls of the healthy nodes must be as fast as ever.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+use ringwright_node::NodeId;
+use ringwright_node::coordination::replica::Replica;
+
+use super::{Fault, Kind, LEDGER, Run};
+
+/// The time for which the minority is sick.
+const LENGTH: Duration = Duration::from_millis(2500);
+/// The time between two calls of each program.
+const PERIOD: Duration = Duration::from_millis(20);
+/// The time in which a sick sequencer has to be replaced, besides the time for the messages and the syncs.
+const REACTION: Duration = Duration::from_millis(500);
+/// A call may wait for a sick node's read lease, and a little longer.
+const SLACK: Duration = Duration::from_millis(25);
+
+/// A command and a read that a healthy node has issued together.
+struct Call {
+    /// The node.
+    node: u32,
+    /// When they were issued.
+    at: Duration,
+    /// The number of the command.
+    command: u64,
+    /// The number of the read.
+    read: u64,
+}
+
+impl Run {
+    fn ledger(&self, node: u32) -> &Replica {
+        let core = self
+            .world
+            .node(NodeId(node))
+            .and_then(|it| it.coordinator());
+        core.and_then(|it| it.replica(LEDGER))
+            .expect("the node runs")
+    }
+
+    /// Returns the longest time that a call may take in this world.
+    fn call_time_max(&self) -> Duration {
+        // A command goes to the sequencer, the followers, and back. A read may wait for another barrier, and for a node's fences.
+        // A sync may wait for the sync before it, and for a snapshot.
+        (self.link.delay + self.link.jitter) * 8 + self.sync_time * 4 + SLACK
+    }
+
+    /// Makes a minority sick, while all programs keep calling. Fails if a healthy node has to wait for that minority.
+    pub(super) fn limp(&mut self) -> Result<(), String> {
+        let all: Vec<u32> = self.peers.iter().copied().collect();
+        let sick: BTreeSet<u32> = (0..all.len() / 2).map(|_| *self.rng.pick(&all)).collect();
+        for &node in &sick {
+            let kind = *self.rng.pick(Kind::SICKNESSES);
+            self.faults.push(Fault {
+                kind,
+                node,
+                other: node,
+                start: PERIOD * 2 + self.rng.duration(PERIOD),
+                end: LENGTH,
+                rhythm: kind.draw_rhythm(&mut self.rng),
+            });
+        }
+        let (start, limit) = (self.now(), self.call_time_max());
+        let (mut edges, mut calls) = (self.edges(), VecDeque::new());
+        // Calls are exempt until a sick sequencer has had its time to be replaced. So are calls that wait for the first term.
+        let mut exempt_until = start + limit;
+        // Each sick node may cost that time once.
+        let mut replaced = BTreeSet::new();
+        while self.now() < start + LENGTH {
+            let next = self.now() + PERIOD;
+            while let Some(&(time, at)) = edges.first().filter(|it| start + it.0 <= next) {
+                self.pass_until(start + time)?;
+                self.toggle(at);
+                edges.pop_first();
+            }
+            self.pass_until(next)?;
+            for &node in &sick {
+                let is_sick = self.active.iter().any(|at| self.faults[*at].node == node);
+                if is_sick
+                    && self.ledger(node).status().sequencer == Some(node)
+                    && replaced.insert(node)
+                {
+                    exempt_until = next + REACTION + limit * 3;
+                }
+            }
+            for &node in &all {
+                if !self.has(node, Kind::Hang) && !self.world.is_paused(NodeId(node)) {
+                    self.work(node);
+                    self.turn(node);
+                }
+                if !sick.contains(&node) {
+                    calls.push_back(Call {
+                        node,
+                        at: next,
+                        command: self.ledger(node).last_command(),
+                        read: self.hosts[&node].machine.last_read(),
+                    });
+                }
+            }
+            while let Some(call) = calls.pop_front_if(|it| it.at.max(exempt_until) + limit <= next)
+            {
+                self.check_answered(&call, start)?;
+            }
+        }
+        self.faults.clear();
+        let all = self.peers.clone();
+        self.until_served(&all, LEDGER)
+    }
+
+    fn check_answered(&self, call: &Call, start: Duration) -> Result<(), String> {
+        let Call {
+            node,
+            at,
+            command,
+            read,
+        } = *call;
+        let what = if self.ledger(node).first_pending() <= command {
+            "command"
+        } else if self.hosts[&node].machine.is_reading(LEDGER, read) {
+            "read"
+        } else {
+            return Ok(());
+        };
+        Err(format!(
+            "the majority waits: a {what} of the healthy node {node}, issued at {:?}, has no answer after {:?}\n{:?}",
+            at.saturating_sub(start),
+            self.now().saturating_sub(at),
+            self.ledger(node).status()
+        ))
+    }
+}

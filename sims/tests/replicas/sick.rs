@@ -1,0 +1,185 @@
+//! A majority is enough: what the healthy nodes notice of a sick one, and where the sequencer's role goes. All times are simulated.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use super::{Lab, List, On, name};
+
+const fn ms(count: u64) -> Duration {
+    Duration::from_millis(count)
+}
+
+/// The times that a node's commands have taken, each with the read that follows it.
+type Times = Rc<RefCell<Vec<Duration>>>;
+
+impl Lab {
+    /// Lets a node issue a command and a read, again and again.
+    fn keep_calling(&mut self, on: &On<List>) -> Times {
+        let (times, replica) = (Times::default(), on.1.clone());
+        let noted = times.clone();
+        self.begin(on.0, async move |_| {
+            loop {
+                let begun = Instant::now();
+                // A sick node's calls may time out. That shows in their times.
+                let _ = replica.apply(String::new()).await;
+                let _ = replica.read(|_| ()).await;
+                noted.borrow_mut().push(begun.elapsed());
+                sleep(ms(50)).await;
+            }
+        });
+        times
+    }
+
+    fn sequencer(&mut self, on: &On<List>) -> Option<u32> {
+        self.call(on, async |it| it.status().await)
+            .unwrap()
+            .sequencer
+    }
+
+    /// Lets a node stand still and run in turn, for about this long.
+    fn limp(&mut self, id: u32, (still, running): (u64, u64), length: u64) {
+        for _ in 0..length.div_ceil(still + running) {
+            self.hosts.pause(&name(id));
+            self.pass(ms(still));
+            self.hosts.resume(&name(id));
+            self.pass(ms(running));
+        }
+    }
+
+    /// Sets the one-way latency between a node and all others.
+    fn move_away(&mut self, id: u32, latency: Duration) {
+        for other in self.work.keys().filter(|other| **other != id) {
+            self.sim.set_link_latency(name(id), name(*other), latency);
+        }
+    }
+}
+
+fn longest(times: &Times) -> Duration {
+    times.take().into_iter().max().unwrap()
+}
+
+#[test]
+fn a_follower_that_limps_costs_the_others_a_read_lease_at_most() {
+    for rhythm in [(90, 10), (980, 20), (2900, 100), (12_000, 3000)] {
+        let mut lab = Lab::new(3, 1);
+        let lists = lab.lists::<3>();
+        lab.add(&lists[0], "first").unwrap();
+        let times = [0, 1, 2].map(|at| lab.keep_calling(&lists[at]));
+        lab.pass(ms(6000));
+        let healthy = times[1].take().len();
+        lab.limp(3, rhythm, 6000);
+        assert!(times[1].borrow().len() * 10 >= healthy * 9, "{rhythm:?}");
+        assert!(longest(&times[1]) < ms(50), "{rhythm:?}");
+        assert_eq!(lab.sequencer(&lists[1]), Some(1));
+    }
+}
+
+#[test]
+fn a_sequencer_that_limps_is_replaced_once() {
+    for rhythm in [(90, 10), (300, 700), (4000, 1000)] {
+        let mut lab = Lab::new(3, 1);
+        let lists = lab.lists::<3>();
+        lab.add(&lists[0], "first").unwrap();
+        assert_eq!(lab.sequencer(&lists[1]), Some(1));
+        let times = [0, 1, 2].map(|at| lab.keep_calling(&lists[at]));
+        lab.limp(1, rhythm, 500);
+        assert!(longest(&times[2]) < ms(250), "{rhythm:?}");
+        let successor = lab.sequencer(&lists[1]);
+        lab.limp(1, rhythm, 8000);
+        assert!(longest(&times[2]) < ms(50), "{rhythm:?}");
+        assert_eq!(lab.sequencer(&lists[1]), successor);
+    }
+}
+
+#[test]
+fn a_repeated_command_takes_one_round_trip_on_any_distant_node() {
+    // If only the writer is far away, the sequencer stays where it is.
+    for (distant, sequencer) in [(1..=5, 5), (5..=5, 1)] {
+        let mut lab = Lab::new(5, 1);
+        for id in distant {
+            lab.move_away(id, ms(40));
+        }
+        let lists = lab.lists::<5>();
+        lab.add(&lists[0], "first").unwrap();
+        lab.pass(ms(3000));
+        let round_trips = [(); 5].map(|()| {
+            let begun = lab.sim.elapsed();
+            lab.add(&lists[4], "again").unwrap();
+            lab.sim.elapsed().saturating_sub(begun).as_millis() / 80
+        });
+        assert_eq!(round_trips[2..], [1; 3]);
+        // Two writers don't take the role from each other.
+        for at in [1, 4] {
+            lab.keep_calling(&lists[at]);
+        }
+        for _ in 0..20 {
+            lab.pass(ms(250));
+            assert_eq!(lab.sequencer(&lists[2]), Some(sequencer));
+        }
+    }
+}
+
+#[test]
+fn a_sequencer_that_moves_away_is_replaced() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[0], "first").unwrap();
+    let times = [0, 1].map(|at| lab.keep_calling(&lists[at]));
+    lab.move_away(1, ms(20));
+    lab.pass(ms(500));
+    times[1].take();
+    lab.pass(ms(5000));
+    assert!(longest(&times[1]) < ms(20));
+}
+
+#[test]
+fn a_node_without_a_vote_delays_nothing() {
+    let mut lab = Lab::new(3, 1);
+    let lists = [1, 2, 3].map(|id| {
+        lab.open_with(id, List::default(), |it| it.among([1, 2, 3]))
+            .unwrap()
+    });
+    lab.call(&lists[1], async |it| it.remove(1).await).unwrap();
+    let times = [0, 1].map(|at| lab.keep_calling(&lists[at]));
+    lab.pass(ms(1000));
+    assert_ne!(lab.sequencer(&lists[1]), Some(1));
+    let usual = longest(&times[1]);
+    lab.pass(ms(1000));
+    let usual = usual.min(longest(&times[1]));
+    lab.limp(1, (90, 10), 3000);
+    assert!(longest(&times[1]) <= usual);
+}
+
+#[test]
+fn a_paused_leader_is_followed_before_the_ring_has_excluded_it() {
+    // Node 1 is also the sequencer of the registry.
+    for paused in [1, 3] {
+        let mut lab = Lab::new(3, 1);
+        let first = lab.lead(paused);
+        lab.until(|lab| lab.leads(paused, &first));
+        let second = lab.lead(2);
+        lab.pass(ms(1000));
+        lab.hosts.pause(&name(paused));
+        lab.pass(ms(750));
+        assert!(lab.leads(2, &second), "after node {paused}");
+        lab.hosts.resume(&name(paused));
+        lab.until_quorate(paused, 3);
+        assert!(lab.leads(2, &second) && !lab.leads(paused, &first));
+    }
+}
+
+#[test]
+fn a_leadership_changes_hands_while_a_third_node_is_paused() {
+    let mut lab = Lab::new(3, 1);
+    let first = lab.lead(1);
+    lab.until(|lab| lab.leads(1, &first));
+    let second = lab.lead(2);
+    lab.pass(ms(1000));
+    lab.hosts.pause(&name(3));
+    lab.on(1, async |_| drop(first));
+    lab.pass(ms(50));
+    assert!(lab.leads(2, &second));
+}
