@@ -91,7 +91,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "replicas",
-        "a replicated map, compared with etcd (--docs updates its table in docs/measurements), or under faults (--faults MINUTES)",
+        "a replicated map, compared with etcd and hiqlite (--docs updates its table in docs/measurements), or under faults (--faults MINUTES)",
     ),
     (
         "sanitize",

@@ -49,6 +49,17 @@ fn long_size_and_distance_are_measured() {
 }
 
 #[test]
+#[ignore = "runs real replicas in network namespaces"]
+fn writes_go_on_while_the_sequencer_is_paused_and_another_host_is_far() {
+    let args = "sick --nodes 5 --sicknesses two-away --roles leader";
+    let runs = runs(&args.split(' ').collect::<Vec<_>>());
+    assert_eq!(runs[0]["store"], "ringwright");
+    // A write that has failed is recorded with all five seconds of the sickness.
+    let times = runs[0]["times"].as_array().unwrap();
+    assert!(times.len() > 800 && times.iter().all(|it| it.as_f64() != Some(5.0)));
+}
+
+#[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn every_ring_is_measured_with_every_size() {
     let args = "throughput --sizes 64,40000 --seconds 1 --repeats 1";

@@ -110,7 +110,8 @@ async fn gap(kind: &str, address: &str, time: Duration) -> Result<(), Failure> {
         }));
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let mut answered = Vec::new();
+    // Writes may never resume.
+    let mut answered = vec![Instant::now()];
     for client in running {
         answered.extend(client.await?);
     }

@@ -7,8 +7,8 @@ use ringwright_term::{Failure, Outcome};
 
 use super::figures::{Figures, Files, Unit};
 use super::site::{Bench, Site, now};
-use super::store::{Client, DIRECTORY, PORT};
-use crate::bench::daemons::{Program, address};
+use super::store::{Client, etcd, replica};
+use crate::bench::daemons::Program;
 use ringwright_trace::bench::sample::Sample;
 
 /// Seconds for a cluster to form.
@@ -79,18 +79,13 @@ fn measure(site: &mut Site<'_>, add: Add<'_>) -> Result<(), Failure> {
             site.clear();
         }
     }
-    let own = std::env::current_exe()?.display().to_string();
-    let all = site.hosts.nodes();
-    let replica = |node| {
-        vec![
-            own.clone(),
-            "bench".into(),
-            "store".into(),
-            format!("{node}"),
-            all.len().to_string(),
-        ]
-    };
-    writes(site, &replica, |_| Ok("ringwright"), add)?;
+    let (own, all) = (std::env::current_exe()?, site.hosts.nodes());
+    writes(
+        site,
+        &|node| replica(&own, node, &all),
+        |_| Ok("ringwright"),
+        add,
+    )?;
     if ringwright_testbed::is_installed("etcd") {
         let name = |client: &mut Client| {
             let is_leader = client.is_leader()?;
@@ -116,21 +111,6 @@ fn message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure
     Ok(site.talk(&listeners, SECONDS, 0)?.map(|it| it.seconds))
 }
 
-fn etcd(node: u32, all: &[u32]) -> Vec<String> {
-    let peer = |node| format!("http://{}:2380", address(node));
-    let cluster: Vec<_> = all
-        .iter()
-        .map(|&it| format!("n{it}={}", peer(it)))
-        .collect();
-    let (cluster, peer) = (cluster.join(","), peer(node));
-    let client = format!("http://{}:{PORT}", address(node));
-    let line = format!(
-        "etcd --name n{node} --data-dir {DIRECTORY} --initial-cluster {cluster} --listen-peer-urls {peer} \
-         --initial-advertise-peer-urls {peer} --listen-client-urls {client} --advertise-client-urls {client}"
-    );
-    line.split(' ').map(str::to_owned).collect()
-}
-
 /// Starts a store with these `words` on each host, and measures writes there. `name` says what to call the one behind a client.
 fn writes(
     site: &mut Site<'_>,
@@ -139,26 +119,10 @@ fn writes(
     add: Add<'_>,
 ) -> Result<(), Failure> {
     let all = site.hosts.nodes();
-    let stores = all.iter().map(|&node| site.spawn(node, &words(node)));
-    let stores = stores.collect::<Vec<_>>();
-    let connect = |node: u32| {
-        site.hosts
-            .hosts
-            .within(node as usize, || Client::connect(address(node)))
-    };
-    let end = now() + LIMIT;
-    while let Err(error) = all.iter().try_for_each(|&node| connect(node)?.write()) {
-        if now() > end {
-            return Err(Failure::new(format!(
-                "{} takes no writes: {error}",
-                words(1)[0]
-            )));
-        }
-        site.bench.pass(PAUSE)?;
-    }
+    let stores = site.start_stores(words)?;
     site.bench.pass(SETTLE)?;
     for &node in &all {
-        let mut client = connect(node)?;
+        let mut client = site.connect(node)?;
         let name = name(&mut client)?;
         site.bench.pass(PAUSE)?;
         let (end, mut times) = (now() + f64::from(SECONDS), Vec::new());

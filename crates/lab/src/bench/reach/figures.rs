@@ -50,6 +50,18 @@ pub(super) struct Files {
 }
 
 impl Files {
+    /// Writes the files that were asked for.
+    pub(super) fn write(&self, figures: &impl Serialize, chart: &Chart) -> Result<(), Failure> {
+        if let Some(path) = &self.json {
+            let text = serde_json::to_string_pretty(figures).map_err(Failure::new)?;
+            html::write(path, &text)?;
+        }
+        if let Some(path) = &self.svg {
+            html::write(path, &chart::svg(chart))?;
+        }
+        Ok(())
+    }
+
     /// Fails before a long measurement if a file can't be written.
     pub(super) fn try_open(&self) -> Result<(), Failure> {
         html::try_open(self.json.iter().chain(&self.svg))
@@ -138,14 +150,7 @@ impl Figures {
         let mut out = anstream::stdout().lock();
         table.print(&mut out)?;
         out.flush()?;
-        if let Some(path) = &files.json {
-            let text = serde_json::to_string_pretty(&self.all).map_err(Failure::new)?;
-            html::write(path, &text)?;
-        }
-        if let Some(path) = &files.svg {
-            html::write(path, &chart::svg(&self.chart(title, subtitle)))?;
-        }
-        Ok(())
+        files.write(&self.all, &self.chart(title, subtitle))
     }
 
     fn chart(&self, title: &str, subtitle: String) -> Chart {

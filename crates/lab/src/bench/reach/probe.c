@@ -1,4 +1,4 @@
-/* Programs on corosync's libraries for `ringwright bench scale` and `distance`. All hosts share one monotonic clock.
+/* Programs on corosync's libraries for `ringwright bench scale`, `distance` and `sick`. All hosts share one monotonic clock.
  *
  *   probe watch NODE                            prints "NODE TIME RING MEMBERS" after each synchronised ring
  *   probe exchange NODE                         joins two groups, and sends its state at each change of one; once it has the states of
@@ -6,7 +6,8 @@
  *   probe listen FILE                           notes in FILE when a message arrives
  *   probe talk FILE LISTENERS SECONDS PAUSE_MS  sends 64 bytes at a time; prints their number, and the median time in seconds until all
  *                                               listeners have one
- *   probe delay MICROS PORTS                    a switch between the taps t1, t2 ... that delays each frame
+ *   probe delay MICROS PORTS                    a switch between the taps t1, t2 ... that delays each frame; after a line with a
+ *                                               number on its input, only the frames from and to the tap with that number
  */
 #define _GNU_SOURCE
 #include <corosync/cpg.h>
@@ -142,11 +143,25 @@ static void talk(size_t listeners, double seconds, double pause_ms) {
 	printf("%zu %.9f\n", count, took[count / 2]);
 }
 
+struct frame { double due; int from, len; char bytes[1518]; };
+static char macs[PORTS_MAX][6];
+/* The last of these is the standard input. */
+static struct pollfd taps[PORTS_MAX + 1];
+/* The number of the only tap that is far away; negative if all are. */
+static int far = -1;
+
+/* Passes a frame on to its receivers that are far from its sender, or else to those that are near. */
+static void forward(const struct frame *frame, int ports, int is_late) {
+	for (int to = 0; to < ports; to++) {
+		int is_far = far < 0 || far == frame->from + 1 || far == to + 1;
+		if (to != frame->from && is_far == is_late && (frame->bytes[0] & 1 || !memcmp(macs[to], frame->bytes, 6)))
+			(void)!write(taps[to].fd, frame->bytes, frame->len);
+	}
+}
+
 /* Few kernels have netem. */
 static void delay(double seconds, int ports) {
-	static struct frame { double due; int from, len; char bytes[1518]; } frames[FRAMES_MAX];
-	static char macs[PORTS_MAX][6];
-	struct pollfd taps[PORTS_MAX];
+	static struct frame frames[FRAMES_MAX];
 	size_t oldest = 0, next = 0;
 	for (int i = 0; i < ports; i++) {
 		struct ifreq request = {.ifr_flags = IFF_TAP | IFF_NO_PI};
@@ -154,24 +169,27 @@ static void delay(double seconds, int ports) {
 		taps[i] = (struct pollfd){open("/dev/net/tun", O_RDWR | O_NONBLOCK), POLLIN};
 		if (ioctl(taps[i].fd, TUNSETIFF, &request)) exit(1);
 	}
+	taps[ports] = (struct pollfd){STDIN_FILENO, POLLIN};
 	puts("ready");
 	fflush(stdout);
 	for (;;) {
 		double wait = oldest < next ? frames[oldest % FRAMES_MAX].due - now() : 0.9;
-		ppoll(taps, ports, &(struct timespec){0, wait < 0 ? 0 : wait * 1e9}, NULL);
+		ppoll(taps, ports + 1, &(struct timespec){0, wait < 0 ? 0 : wait * 1e9}, NULL);
+		char line[16] = "";
+		if (taps[ports].revents) {
+			if (read(STDIN_FILENO, line, sizeof line - 1) <= 0) exit(0);
+			far = atoi(line);
+		}
 		for (int from = 0; from < ports; from++)
 			while (taps[from].revents && next - oldest < FRAMES_MAX) {
 				struct frame *frame = &frames[next % FRAMES_MAX];
 				if ((frame->len = read(taps[from].fd, frame->bytes, sizeof frame->bytes)) < 12) break;
 				memcpy(macs[from], frame->bytes + 6, 6);
 				frame->from = from, frame->due = now() + seconds, next++;
+				forward(frame, ports, 0);
 			}
-		for (; oldest < next && frames[oldest % FRAMES_MAX].due <= now(); oldest++) {
-			struct frame *frame = &frames[oldest % FRAMES_MAX];
-			for (int to = 0; to < ports; to++)
-				if (to != frame->from && (frame->bytes[0] & 1 || !memcmp(macs[to], frame->bytes, 6)))
-					(void)!write(taps[to].fd, frame->bytes, frame->len);
-		}
+		for (; oldest < next && frames[oldest % FRAMES_MAX].due <= now(); oldest++)
+			forward(&frames[oldest % FRAMES_MAX], ports, 1);
 	}
 }
 

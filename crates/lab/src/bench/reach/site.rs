@@ -2,22 +2,27 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
+use nix::sys::signal::{Signal, kill};
 use nix::time::{ClockId, clock_gettime};
+use nix::unistd::Pid;
 use ringwright_term::Failure;
 use ringwright_testbed::HUB;
 use tempfile::TempDir;
 
-use crate::bench::daemons::{Daemons, Program, Timers, Transport};
+use super::store::Client;
+use crate::bench::daemons::{Daemons, Program, Timers, Transport, address};
 
 /// Time between two looks at what the watchers have printed.
 const POLL: Duration = Duration::from_millis(100);
+/// Seconds for a store to start.
+const START_SECONDS: f64 = 60.0;
 
 /// Returns the seconds on the clock that the probes use.
 pub(super) fn now() -> f64 {
@@ -81,7 +86,7 @@ impl Bench {
             if now() >= end {
                 return Ok(());
             }
-            std::thread::sleep(POLL);
+            std::thread::sleep(POLL.min(Duration::from_secs_f64((end - now()).max(0.0))));
         }
         Err(Failure::new("interrupted"))
     }
@@ -89,6 +94,19 @@ impl Bench {
 
 /// A process that is killed when dropped.
 pub(super) struct Process(Child);
+
+impl Process {
+    /// Stops the process, or lets it go on.
+    pub(super) fn set_stopped(&self, is_stopped: bool) {
+        let signal = if is_stopped {
+            Signal::SIGSTOP
+        } else {
+            Signal::SIGCONT
+        };
+        // It may have ended already.
+        let _ = kill(Pid::from_raw(self.0.id().cast_signed()), signal);
+    }
+}
 
 impl Drop for Process {
     fn drop(&mut self) {
@@ -152,7 +170,10 @@ impl<'a> Site<'a> {
         command.arg(self.bench.path("probe")).arg("delay");
         command
             .args([round_trip as usize * 500, self.hosts.nodes().len()].map(|it| it.to_string()));
-        let child = self.hosts.hosts.spawn(HUB, command.stdout(Stdio::piped()));
+        let child = self
+            .hosts
+            .hosts
+            .spawn(HUB, command.stdin(Stdio::piped()).stdout(Stdio::piped()));
         let switch = self.switch.insert(Process(child));
         let ready = switch
             .0
@@ -162,6 +183,39 @@ impl<'a> Site<'a> {
         ready.ok_or_else(|| Failure::new("a delay needs /dev/net/tun"))??;
         self.hosts.connect_to_taps();
         Ok(())
+    }
+
+    /// Makes this node the only one that is far from the others, in a site that has a round trip. With 0, no node is.
+    pub(super) fn set_far(&self, node: u32) -> Result<(), Failure> {
+        let switch = self.switch.as_ref().and_then(|it| it.0.stdin.as_ref());
+        let mut switch = switch.expect("the site has a round trip");
+        Ok(switch.write_all(format!("{node}\n").as_bytes())?)
+    }
+
+    /// Connects to the store on a host, from that host.
+    pub(super) fn connect(&self, node: u32) -> std::io::Result<Client> {
+        let hosts = &self.hosts.hosts;
+        hosts.within(node as usize, || Client::connect(address(node)))
+    }
+
+    /// Starts a store with these `words` on each host, and waits until each takes writes.
+    pub(super) fn start_stores(
+        &self,
+        words: &dyn Fn(u32) -> Vec<String>,
+    ) -> Result<Vec<Process>, Failure> {
+        let all = self.hosts.nodes();
+        let stores = all.iter().map(|&node| self.spawn(node, &words(node)));
+        let (stores, end) = (stores.collect(), now() + START_SECONDS);
+        while let Err(error) = all.iter().try_for_each(|&node| self.connect(node)?.write()) {
+            if now() > end {
+                return Err(Failure::new(format!(
+                    "{} takes no writes: {error}",
+                    words(1)[0]
+                )));
+            }
+            self.bench.pass(POLL.as_secs_f64())?;
+        }
+        Ok(stores)
     }
 
     /// Starts a program on a host; its output is discarded.

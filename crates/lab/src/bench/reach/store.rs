@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, Ipv4Addr, TcpListener, TcpStream};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use ringwright::{Node, State};
+use ringwright::{Node, Replica, State};
 use ringwright_term::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 
 use crate::bench::daemons::{KEY, address};
 
 /// The port for clients, the same as etcd's.
-pub(super) const PORT: u16 = 2379;
+const PORT: u16 = 2379;
 
 /// The state directory on a host.
-pub(super) const DIRECTORY: &str = "/var/lib/corosync/store";
+const DIRECTORY: &str = "/var/lib/corosync/store";
 
 /// Time after which a client gives up.
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,7 +38,7 @@ impl State for Register {
     }
 }
 
-/// Serve a replica on a host of `bench distance`
+/// Serve a replica on a host of `bench distance` or `bench sick`
 #[derive(Debug, Args)]
 #[command(hide = true)]
 pub(crate) struct Store {
@@ -45,8 +46,18 @@ pub(crate) struct Store {
     nodes: u32,
 }
 
+/// Carries out a request, and returns the answer as etcd would give it; `None` if the request has failed.
+async fn answer(replica: &Replica<Register>, me: u32, body: String) -> Option<String> {
+    if body == PUT {
+        replica.apply(body.into_bytes()).await.ok()?;
+        return Some(r#"{"header":{}}"#.into());
+    }
+    let sequencer = replica.status().await.ok()?.sequencer;
+    Some(serde_json::json!({"header": {"member_id": me}, "leader": sequencer}).to_string())
+}
+
 impl Store {
-    /// Stores the body of each HTTP request, and answers when it is committed.
+    /// Answers HTTP requests: a write when it is committed.
     pub(crate) fn run(self) -> Outcome {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_all().build()?;
@@ -63,16 +74,52 @@ impl Store {
         std::thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
         for stream in TcpListener::bind((address(self.node), PORT))?.incoming() {
             let mut client = Client::over(stream?)?;
-            while let Ok(body) = client.receive() {
-                if handle.block_on(replica.apply(body.into_bytes())).is_err()
-                    || client.send("HTTP/1.1 200 OK", r#"{"header":{}}"#).is_err()
-                {
-                    break;
-                }
-            }
+            let (handle, replica, me) = (handle.clone(), replica.clone(), self.node);
+            std::thread::spawn(move || {
+                while let Ok(body) = client.receive()
+                    && let Some(answer) = handle.block_on(answer(&replica, me, body))
+                    && client.send("HTTP/1.1 200 OK", &answer).is_ok()
+                {}
+            });
         }
         Ok(ExitCode::SUCCESS)
     }
+}
+
+/// Returns the command that runs a node's replica. `own` is this program.
+pub(super) fn replica(own: &Path, node: u32, all: &[u32]) -> Vec<String> {
+    let words = ["bench", "store", &node.to_string(), &all.len().to_string()].map(String::from);
+    [own.display().to_string()]
+        .into_iter()
+        .chain(words)
+        .collect()
+}
+
+/// Returns the command that runs a node's server around hiqlite, which answers the same requests.
+pub(super) fn hiqlite(server: &Path, node: u32, all: &[u32]) -> Vec<String> {
+    let addresses: Vec<_> = all.iter().map(|it| address(*it).to_string()).collect();
+    vec![
+        server.display().to_string(),
+        node.to_string(),
+        addresses.join(","),
+        DIRECTORY.into(),
+    ]
+}
+
+/// Returns the command that runs a node's etcd.
+pub(super) fn etcd(node: u32, all: &[u32]) -> Vec<String> {
+    let peer = |node| format!("http://{}:2380", address(node));
+    let cluster: Vec<_> = all
+        .iter()
+        .map(|&it| format!("n{it}={}", peer(it)))
+        .collect();
+    let (cluster, peer) = (cluster.join(","), peer(node));
+    let client = format!("http://{}:{PORT}", address(node));
+    let line = format!(
+        "etcd --name n{node} --data-dir {DIRECTORY} --initial-cluster {cluster} --listen-peer-urls {peer} \
+         --initial-advertise-peer-urls {peer} --listen-client-urls {client} --advertise-client-urls {client}"
+    );
+    line.split(' ').map(str::to_owned).collect()
 }
 
 /// One end of an HTTP connection.
@@ -126,7 +173,7 @@ impl Client {
         self.post("/v3/kv/put", PUT).map(|_| ())
     }
 
-    /// Returns true if this etcd is the leader.
+    /// Returns true if this node is etcd's or hiqlite's leader, or ringwright's sequencer.
     pub(super) fn is_leader(&mut self) -> io::Result<bool> {
         let status = self.post("/v3/maintenance/status", "{}")?;
         Ok(status["leader"] == status["header"]["member_id"])

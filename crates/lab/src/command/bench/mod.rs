@@ -9,6 +9,7 @@ use clap::{Args, Subcommand};
 use super::Outcome;
 use crate::bench::reach::distance::Distance;
 use crate::bench::reach::scale::Scale;
+use crate::bench::reach::sick::Sick;
 use crate::bench::reach::store::Store;
 
 /// Measure how fast rings form, change and carry messages, compared with corosync
@@ -36,6 +37,7 @@ enum Benchmark {
     Throughput(throughput::Throughput),
     Scale(Scale),
     Distance(Distance),
+    Sick(Sick),
     Load(throughput::Load),
     Store(Store),
 }
@@ -48,6 +50,7 @@ impl Bench {
             Benchmark::Throughput(command) => command.run(),
             Benchmark::Scale(command) => command.run(),
             Benchmark::Distance(command) => command.run(),
+            Benchmark::Sick(command) => command.run(),
             Benchmark::Load(command) => command.run(),
             Benchmark::Store(command) => command.run(),
         }
