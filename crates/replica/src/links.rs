@@ -14,6 +14,9 @@ use crate::stream::{Ack, Incoming, Outgoing, Path, Segment, StreamId};
 /// A stream counts as dead after this many retransmissions in a row.
 const TIMEOUTS_MAX: u32 = 8;
 
+/// A message with more bytes is long. The parts of a snapshot and the batches of ordinary commands are shorter.
+const LONG_BYTES: usize = 512 << 10;
+
 /// A datagram.
 #[derive(Debug, Serialize, Deserialize)]
 struct Packet {
@@ -104,6 +107,15 @@ impl Links {
     pub(crate) fn has_room(&self, to: u32) -> bool {
         let outgoing = self.links.get(&to).and_then(|it| it.outgoing.as_ref());
         outgoing.is_some_and(Outgoing::has_room)
+    }
+
+    /// Returns true if a long message is under way from or to a node for which `matters` holds.
+    pub(crate) fn has_long_message(&self, matters: impl Fn(u32) -> bool) -> bool {
+        self.links.iter().any(|(node, link)| {
+            let unsent = link.outgoing.as_ref().map(|it| it.unsent_bytes);
+            let begun = link.incoming.as_ref().map(Incoming::begun_bytes);
+            unsent.max(begun) > Some(LONG_BYTES) && matters(*node)
+        })
     }
 
     /// Returns the smoothed round trip to a node.

@@ -10,7 +10,6 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::log::Term;
 use crate::voter::Voters;
 
 /// The shortest time between two rounds. It is longer on a slow path, and for more than [`VOTERS_MAX`] voters.
@@ -22,18 +21,21 @@ const NON_VOTER_FACTOR: u32 = 4;
 const PERIOD_MAX: Duration = Duration::from_secs(1);
 /// The number of rounds by which the members are compared.
 const ROUNDS: u32 = 32;
-/// A member is silent once it has answered none of this many rounds. Half as many are enough if the ring has lost the member too.
+/// A member is silent once it has answered none of this many rounds. If the ring has lost the member too, half as many are enough,
+/// whatever the tolerance.
 const SILENT_ROUNDS: u32 = 10;
 /// A probe that is lost counts as an answer after this many periods.
 const LOST_PERIODS: u32 = 10;
 /// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost probes, a stall of 75 ms, or
 /// an extra 8 ms on each answer are enough.
 const EXCESS: Duration = Duration::from_millis(250);
-/// Each sequencer that was replaced counts against the next replacement for this long.
-const CHANGE_MEMORY: Duration = Duration::from_secs(10);
-/// This many recent changes are normal. Each further one doubles the tolerance, at most [`DOUBLINGS_MAX`] times.
-const CHANGES_FREE: u32 = 2;
+/// A member remembers for this long that it has left a term for the silence or slowness of others.
+const ALARM_MEMORY: Duration = Duration::from_secs(10);
+/// This many recent alarms are normal. Each further one doubles the tolerance, at most [`DOUBLINGS_MAX`] times.
+const ALARMS_FREE: u32 = 2;
 const DOUBLINGS_MAX: u32 = 4;
+/// After a long message, its receiver may need this long to decode and copy it.
+const BUSY_TIME: Duration = Duration::from_secs(2);
 /// A sequencer that was given up isn't handed the role back for this long.
 const AVOIDANCE: Duration = Duration::from_secs(30);
 
@@ -41,35 +43,38 @@ const AVOIDANCE: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Damping {
-    /// The term whose sequencer this member has given up, until it follows one again.
-    given_up: Option<Term>,
-    /// When the recent changes of the sequencer are forgotten. Each change adds [`CHANGE_MEMORY`].
+    /// When the recent alarms are forgotten. Each alarm adds [`ALARM_MEMORY`].
     calm_at: Duration,
+    /// Until when a long message may keep a member too busy to answer.
+    busy_until: Duration,
     /// The sequencers that this member has given up, and until when it avoids them.
     avoided: VecMap<u32, Duration>,
 }
 
 impl Damping {
-    /// This member follows a term.
-    pub(crate) fn on_term(&mut self, now: Duration, term: Term) {
-        // If the same sequencer takes this member back, nothing has changed. A handover has no need to be damped.
-        if self.given_up.take().is_none_or(|it| it == term) {
-            return;
-        }
-        let limit = now + CHANGE_MEMORY * (CHANGES_FREE + DOUBLINGS_MAX);
-        self.calm_at = limit.min(self.calm_at.max(now) + CHANGE_MEMORY);
+    /// This member leaves a term because of members that the ring still has. They may only have been slow.
+    pub(crate) fn on_alarm(&mut self, now: Duration) {
+        let limit = now + ALARM_MEMORY * (ALARMS_FREE + DOUBLINGS_MAX);
+        self.calm_at = limit.min(self.calm_at.max(now) + ALARM_MEMORY);
+    }
+
+    /// A long message is under way. A new term would have to send it again.
+    pub(crate) fn on_long_message(&mut self, now: Duration) {
+        self.busy_until = now + BUSY_TIME;
     }
 
     /// Returns the factor for all limits at which the sequencer's role moves.
     pub(crate) fn tolerance(&self, now: Duration) -> u32 {
+        if now < self.busy_until {
+            return 1 << DOUBLINGS_MAX;
+        }
         let left = self.calm_at.saturating_sub(now).as_millis();
-        let changes = u32::try_from(left.div_ceil(CHANGE_MEMORY.as_millis())).unwrap_or(u32::MAX);
-        1 << changes.saturating_sub(CHANGES_FREE).min(DOUBLINGS_MAX)
+        let alarms = u32::try_from(left.div_ceil(ALARM_MEMORY.as_millis())).unwrap_or(u32::MAX);
+        1 << alarms.saturating_sub(ALARMS_FREE).min(DOUBLINGS_MAX)
     }
 
-    /// This member gives up the node that is the sequencer of a term.
-    pub(crate) fn give_up(&mut self, now: Duration, term: Term, node: u32) {
-        self.given_up = Some(term);
+    /// This member gives up a sequencer.
+    pub(crate) fn avoid(&mut self, now: Duration, node: u32) {
         self.avoided.retain(|_, until| *until > now);
         self.avoided.insert(node, now + AVOIDANCE);
     }
@@ -209,7 +214,11 @@ impl Probes {
 
     /// Returns true if a node seems to be gone.
     pub(crate) fn is_silent(&self, node: u32, is_in_ring: bool, tolerance: u32) -> bool {
-        let limit = SILENT_ROUNDS * tolerance / if is_in_ring { 1 } else { 2 };
+        let limit = if is_in_ring {
+            SILENT_ROUNDS * tolerance
+        } else {
+            SILENT_ROUNDS / 2
+        };
         self.peers
             .get(&node)
             .is_some_and(|it| it.unanswered >= limit)
@@ -293,17 +302,13 @@ mod tests {
     }
 
     #[test]
-    fn frequent_changes_raise_the_tolerance_for_a_while() {
+    fn frequent_alarms_raise_the_tolerance_for_a_while() {
         let mut damping = Damping::default();
-        let change = |number| {
-            damping.give_up(Duration::ZERO, Term::default(), 1);
-            damping.on_term(Duration::ZERO, Term { number, nonce: 0 });
+        let alarm = |()| {
+            damping.on_alarm(Duration::ZERO);
             damping.tolerance(Duration::ZERO)
         };
-        assert_eq!(
-            [1, 2, 0, 3, 4, 5, 6, 7].map(change),
-            [1, 1, 1, 2, 4, 8, 16, 16]
-        );
+        assert_eq!([(); 7].map(alarm), [1, 1, 2, 4, 8, 16, 16]);
         assert_eq!(damping.tolerance(Duration::from_secs(40)), 1);
     }
 }

@@ -352,6 +352,11 @@ impl Incoming {
         }
     }
 
+    /// Returns the number of bytes that have arrived of an incomplete message.
+    pub(crate) fn begun_bytes(&self) -> usize {
+        self.begun.len()
+    }
+
     /// Returns false if the sender counts on segments that this end never had, as after a restart. The stream can't go on then.
     pub(crate) fn can_follow(&self, segment: &Segment) -> bool {
         segment.acknowledged <= self.next

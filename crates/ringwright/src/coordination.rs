@@ -103,7 +103,7 @@ impl Coordination {
         }
     }
 
-    /// Takes the requests that have arrived. Those for the same replica then share a message on the ring.
+    /// Takes the requests that have arrived. Those for the same replica then share a message.
     pub(crate) fn take_requests(&mut self) {
         let arrived = std::iter::from_fn(|| self.queue.try_recv().ok());
         self.taken.extend(arrived.take(REQUESTS_MAX));

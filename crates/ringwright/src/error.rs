@@ -151,7 +151,7 @@ pub struct Waiting {
 impl From<Status> for Waiting {
     fn from(status: Status) -> Self {
         Self {
-            reachable: &status.awaited & &status.members,
+            reachable: &(&status.awaited & &status.members) - &status.silent,
             nodes: status.awaited,
             obstacle: status.obstacle,
             disk_error: None,

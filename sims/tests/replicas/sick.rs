@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright::replica::Waiting;
 use tokio::time::{Instant, sleep};
 
 use super::{Lab, List, On, name};
@@ -133,6 +134,52 @@ fn a_sequencer_that_moves_away_is_replaced() {
     times[1].take();
     lab.pass(ms(5000));
     assert!(longest(&times[1]) < ms(20));
+}
+
+#[test]
+fn the_tenth_sequencer_that_dies_is_replaced_as_fast_as_the_first() {
+    let mut lab = Lab::new(3, 1);
+    let mut lists = lab.lists::<3>();
+    for _ in 0..10 {
+        lab.add(&lists[2], "before").unwrap();
+        let id = lab.sequencer(&lists[2]).unwrap();
+        let (at, begun) = (id as usize - 1, lab.sim.elapsed());
+        lab.sim.crash(name(id));
+        lab.add(&lists[(at + 1) % 3], "after").unwrap();
+        assert!(lab.sim.elapsed() < begun + ms(500));
+        lab.reboot(id);
+        lists[at] = lab.open(id, List::default());
+        lab.add(&lists[at], "back").unwrap();
+    }
+}
+
+#[test]
+fn a_large_command_is_not_sent_anew_whenever_the_sequencer_stalls() {
+    let mut lab = Lab::new(3, 1);
+    lab.move_away(3, ms(10));
+    let lists = lab.lists::<3>();
+    lab.add(&lists[2], "first").unwrap();
+    let replica = lists[2].1.clone();
+    let reply = lab.begin(3, async move |_| replica.apply("x".repeat(4 << 20)).await);
+    lab.limp(1, (150, 50), 1000);
+    assert_eq!(lab.finish(reply), Ok(2));
+    assert_eq!(lab.sequencer(&lists[2]), Some(1));
+}
+
+#[test]
+fn a_node_that_is_cut_off_blames_no_disk() {
+    let mut lab = Lab::new(3, 1);
+    let lists = lab.lists::<3>();
+    lab.add(&lists[2], "first").unwrap();
+    for other in [1, 2] {
+        lab.sim.partition(name(3), name(other));
+    }
+    let replica = lists[2].1.clone();
+    lab.begin(3, async move |_| replica.apply("lost".into()).await);
+    lab.pass(ms(300));
+    let status = lab.call(&lists[2], async |it| it.status().await).unwrap();
+    let waiting = Waiting::from(status);
+    assert_eq!((waiting.nodes, waiting.reachable.len()), ([1, 2].into(), 0));
 }
 
 #[test]

@@ -436,7 +436,7 @@ impl Coordinator {
             && registry.obstacle.is_some()
         {
             (status.obstacle, status.awaited) = (registry.obstacle, registry.awaited);
-            status.members = registry.members;
+            (status.members, status.silent) = (registry.members, registry.silent);
         }
         Some(status)
     }

@@ -223,6 +223,13 @@ impl Replica {
         }
         self.probe_if_due();
         self.feed_followers();
+        if let Some(following) = self.phase.following()
+            && self.links.has_long_message(|node| {
+                following.sequencing.is_some() || node == following.sequencer
+            })
+        {
+            self.damping.on_long_message(self.now);
+        }
         self.links.flush(self.now, &mut self.outputs);
     }
 

@@ -223,6 +223,7 @@ impl Replica {
             answers(node) && following.disk_of(node).is_none_or(|it| it == disk)
         });
         if !is_quorate {
+            self.damping.on_alarm(self.now);
             return self.discover();
         }
         let is_silent = |node: &u32| probes.is_silent(*node, self.members.contains(node), 1);

@@ -26,6 +26,8 @@ pub struct Status {
     pub sequencer: Option<u32>,
     /// The voters that the next step waits for, while no majority has taken it.
     pub awaited: BTreeSet<u32>,
+    /// The awaited voters that take no part in the search for a term: they don't answer, or follow a sequencer that this node can't reach.
+    pub silent: BTreeSet<u32>,
     /// The index of the last entry that the state has.
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
@@ -63,6 +65,7 @@ impl Replica {
             has_vote: self.voters.has_vote(self.config.me, self.disk),
             members: self.members.clone(),
             awaited: &voters - &self.members,
+            silent: BTreeSet::new(),
             voters,
             sequencer: self.phase.following().map(|it| it.sequencer),
             applied: self.applier.applied,
@@ -110,6 +113,7 @@ impl Replica {
                 if let Some(election) = self.election() {
                     status.voters = election.nodes();
                     status.awaited = election.awaited();
+                    status.silent = &status.awaited - &self.seeking_members();
                 }
             }
         }

@@ -52,8 +52,10 @@ impl Replica {
     /// Like [`Replica::discover`], but without waiting for the hello of the sequencer, or of any other member.
     pub(super) fn give_up_sequencer(&mut self, shuns: Option<Term>) {
         if let Some(following) = self.phase.following() {
-            self.damping
-                .give_up(self.now, following.term, following.sequencer);
+            self.damping.avoid(self.now, following.sequencer);
+            if self.members.contains(&following.sequencer) {
+                self.damping.on_alarm(self.now);
+            }
         }
         self.begin_discovery(None, shuns);
     }
@@ -173,6 +175,17 @@ impl Replica {
 
     pub(super) fn is_related(&self, node: u32) -> bool {
         !self.is_unrelated_member(node) && !self.is_retired_member(node)
+    }
+
+    /// Returns the nodes that have said since this member's last hello that they follow no term, or that can't share one with it.
+    pub(super) fn seeking_members(&self) -> BTreeSet<u32> {
+        let Phase::Discovering(discovery) = &self.phase else {
+            return BTreeSet::new();
+        };
+        let is_seeking = |node: &u32| {
+            self.hellos.get(node).is_some_and(|it| !it.is_following) || !self.is_related(*node)
+        };
+        discovery.heard.iter().copied().filter(is_seeking).collect()
     }
 
     fn has_heard_all(&self) -> bool {
@@ -581,7 +594,6 @@ impl Replica {
         self.tail.resume(admission.after);
         self.phase = Phase::Following(Box::new(following));
         self.on_roster(admission.roster);
-        self.damping.on_term(self.now, term);
         if !was_following {
             let nodes: Vec<u32> = self.links.nodes().collect();
             for node in nodes {

@@ -279,7 +279,7 @@ impl<S: Machine> Replica<S> {
     }
 
     /// Reads the state once this node has every command that was acknowledged before, on any node. While nothing changes, this asks a
-    /// majority at most every 50 ms, and never waits for a disk.
+    /// majority at most every 8 ms on a voter near the sequencer, and never waits for a disk.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
