@@ -154,6 +154,7 @@ fn play(seed: u64) -> World {
         backups: vec![Disk::default(); count],
     };
     let is_founded = seed % 8 < 6;
+    schedule.world.has_disturbed_start = !is_founded;
     if is_founded {
         schedule.world.run(|_| false);
     }

@@ -131,6 +131,8 @@ pub(crate) struct World {
     pub(crate) reliability: usize,
     /// True if replicas start with so little room for entries that they often have to fetch some.
     pub(crate) has_tiny_buffers: bool,
+    /// True if faults begin before the first term.
+    pub(crate) has_disturbed_start: bool,
     /// Datagrams that may arrive again, with their senders and receivers.
     stragglers: Vec<(usize, usize, Vec<u8>)>,
     /// The longest list that any replica has.
@@ -350,6 +352,8 @@ impl World {
             Output::WritePart { .. } => host.jobs.push((output, None)),
             Output::Voters(voters) => _ = self.voters.insert(voters.nodes()),
             Output::Failed(culprit, _) => assert_eq!(culprit.start, POISON.to_le_bytes()),
+            // A late hello of a dead process may show a history whose first start has failed.
+            Output::Unrelated(_) if self.has_disturbed_start => {}
             Output::Differs { .. } | Output::Unrelated(_) => assert!(self.is_lossy, "{output:?}"),
             Output::Diverged => {
                 assert!(self.is_lossy, "host {at} has diverged");
