@@ -1,13 +1,16 @@
 //! Programs with a leader, shards and replicas on the fast engine. `RINGWRIGHT_SCHEDULES` sets the number of schedules, and
 //! `RINGWRIGHT_SEED` replays one.
 
+mod fault;
+mod schedule;
+
 use std::panic::catch_unwind;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use ringwright_sims::coordination::schedule::{self, Passed};
 use ringwright_turmoil::internal::panic_text;
+use schedule::Passed;
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|it| it.parse().unwrap())

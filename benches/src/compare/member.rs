@@ -127,3 +127,6 @@ pub(super) fn node_at(address: SocketAddr) -> NodeId {
         IpAddr::V6(_) => unreachable!("nodes have IPv4 addresses"),
     }
 }
+
+/// Creates a node of a library.
+pub(super) type NewMember = fn(&Start) -> Box<dyn Member>;

@@ -8,16 +8,13 @@ use ringwright_node::ring::timing::Timing;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Driver, Measurement, Totem, Trial, Waits, default_conf};
 
-use super::member::{Member, Start};
+use super::member::{Member, NewMember, Start};
 use super::simulated::Simulation;
 
 /// The most nodes of a Totem ring: corosync's `PROCESSOR_COUNT_MAX`.
 const RING_NODES_MAX: u32 = 384;
 /// corosync 3.1's default `token` and `token_coefficient`, in ms.
 const TOKEN_MS: [(&str, u128); 2] = [("token", 3000), ("token_coefficient", 650)];
-
-/// Creates a node of a library.
-pub(super) type NewMember = fn(&Start) -> Box<dyn Member>;
 
 /// What kind of code a protocol is.
 #[derive(Clone, Copy, Debug)]

@@ -9,8 +9,7 @@ use ringwright_sims::convergence::{Change, Driver, Report};
 use ringwright_sims::host::{Arrival, Bound, Flights, Network, Seal, Socket};
 use ringwright_sims::script::Verb;
 
-use super::member::{Input, Member, Outbox, PORT, Start, ip};
-use super::protocol::NewMember;
+use super::member::{Input, Member, NewMember, Outbox, PORT, Start, ip};
 
 /// The time from the start of a process until its node runs. Source: the agents of foca and chitchat on the testbed.
 const START_TIME: Duration = Duration::from_millis(5);

@@ -172,7 +172,7 @@ impl Judge {
     }
 
     /// A machine's process has ended.
-    pub(super) fn on_end(&mut self, machine: u32) {
+    pub fn on_end(&mut self, machine: u32) {
         self.owners.remove(&machine);
     }
 

@@ -8,22 +8,24 @@ use super::Step;
 
 impl Step {
     /// Passes an input to a node's replicas, leaders and shards, unless the node is off or paused.
-    pub(crate) fn coordinate(&mut self, id: NodeId, input: coordination::Input) {
+    pub fn coordinate(&mut self, id: NodeId, input: coordination::Input) {
         self.input(id, Input::Coordination(Box::new(input)));
     }
 
     /// Returns the outputs of all nodes' replicas, leaders and shards since the last call, in their order.
-    pub(crate) fn take_coordinated(&mut self) -> Vec<(NodeId, coordination::Output)> {
+    pub fn take_coordinated(&mut self) -> Vec<(NodeId, coordination::Output)> {
         std::mem::take(&mut self.coordinated)
     }
 
     /// Returns true if [`Step::take_coordinated`] would return something.
-    pub(crate) fn has_coordinated(&self) -> bool {
+    #[must_use]
+    pub fn has_coordinated(&self) -> bool {
         !self.coordinated.is_empty()
     }
 
     /// Converts a time on a machine's clock to the world's time.
-    pub(crate) fn global_time(&self, id: NodeId, local: Duration) -> Duration {
+    #[must_use]
+    pub fn global_time(&self, id: NodeId, local: Duration) -> Duration {
         self.hosts[&id]
             .clock
             .global(Instant::ZERO + local)

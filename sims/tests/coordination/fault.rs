@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::Rng;
+use ringwright_sims::Rng;
 
 /// The one-way latency that [`Kind::Far`] adds.
 pub(super) const DISTANCE: Duration = Duration::from_millis(40);

@@ -14,12 +14,11 @@ use ringwright_node::coordination::registry::{Command, Loss};
 use ringwright_node::coordination::replica::Trust;
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
+use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
+use ringwright_sims::script::{Link, Store, Verb};
+use ringwright_sims::{Rng, Settings, Step, World};
 
 use super::fault::{DISTANCE, Fault, Kind};
-use super::judge::Judge;
-use super::machine::{Disk, HANG_TIMEOUT, LEADER, LEDGER, Machine, SHARDS};
-use crate::script::{Link, Store, Verb};
-use crate::{Rng, Settings, Step, World};
 
 /// A replica that each program opens at a time of its own, in the middle of the faults.
 const LATE: ReplicaId = ReplicaId(2);
@@ -66,13 +65,13 @@ struct Host {
 
 /// What a run has done.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Passed {
+pub(super) struct Passed {
     /// The terms that were won.
-    pub terms: u64,
+    pub(super) terms: u64,
     /// The commands that were acknowledged.
-    pub writes: u64,
+    pub(super) writes: u64,
     /// The replicas that have stopped because their disks were retired.
-    pub retirements: u64,
+    pub(super) retirements: u64,
 }
 
 struct Run {
@@ -103,7 +102,7 @@ struct Run {
 ///
 /// # Panics
 /// If an invariant of a node doesn't hold.
-pub fn run(seed: u64) -> Result<Passed, String> {
+pub(super) fn run(seed: u64) -> Result<Passed, String> {
     let mut run = Run::new(seed, if seed % 4 == 1 { 5 } else { 3 });
     run.play().map_err(|mut why| {
         let (latency, sync) = (run.link.delay, run.sync_time);
