@@ -69,7 +69,7 @@ pub(crate) enum Mandate {
 
 /// The hellos of one history's members, and of those with empty logs.
 pub(crate) struct Election<'a> {
-    /// The hellos of the members that look for a term, without those of retired disks.
+    /// The hellos of the members that look for a term. Members with retired disks are left out.
     hellos: VecMap<u32, &'a Hello>,
     /// The member with the most complete log.
     pub(crate) proposer: u32,

@@ -24,7 +24,7 @@ pub(crate) enum Message {
         is_first: bool,
     },
     Proposal(Box<Proposal>),
-    /// The sender follows no earlier term than the one that the receiver has proposed.
+    /// The sender promises to follow no term before the receiver's proposed term.
     Promised {
         term: Term,
         /// The sender's disk, which has stored the promise.

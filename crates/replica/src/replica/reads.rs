@@ -329,7 +329,7 @@ impl Replica {
     }
 
     fn on_probe(&mut self, from: u32, probe: Probe) {
-        // The silence makes a member whose admission has ended ask for a new one.
+        // A member whose admission has ended gets no answer. It then sends a hello, and is admitted again.
         if self.sequencer().is_some() && !self.has_admitted(from, probe.admission) {
             return;
         }

@@ -20,7 +20,7 @@ use crate::sequencer::{Follower, Handover, Sequencer, Writers};
 const APPEND_BYTES: usize = 32 << 10;
 /// The followers learn this much later what the others have stored. They only need that for their status, and to choose a donor.
 const ROSTER_DELAY: Duration = Duration::from_millis(100);
-/// The only writer gets the sequencer's role after this number of batches, which saves it a round trip for each further one.
+/// The only writer gets the sequencer's role after this number of batches, and then saves a round trip for each batch.
 const WRITER_BATCHES: u32 = 2;
 /// A round trip below this time isn't worth a new term.
 const WRITER_DISTANCE: Duration = Duration::from_millis(3);
@@ -68,7 +68,8 @@ impl Replica {
         self.resume_requests();
     }
 
-    /// Lets a member follow this sequencer's term, unless it already does, or its last hello speaks against that.
+    /// Lets a member follow this sequencer's term. Does nothing if the member is admitted already, has promised a later term, shuns this
+    /// term, or has a retired or unrelated disk.
     pub(super) fn admit(&mut self, node: u32) {
         let (Some(sequencer), Some(hello)) = (self.sequencer(), self.hellos.get(&node)) else {
             return;

@@ -161,7 +161,7 @@ impl Replica {
     }
 
     /// Returns the members, without those whose logs are from another first start, and those whose disks are retired. During a term,
-    /// they are the sequencer's, which has those that answer it even if the ring has lost them.
+    /// the list comes from the sequencer, and includes nodes that the ring has lost but that still answer the sequencer.
     pub fn related_members(&self) -> BTreeSet<u32> {
         let following = self.phase.following();
         following.map_or_else(|| self.related_ring_members(), |it| it.members.clone())

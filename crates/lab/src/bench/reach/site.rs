@@ -185,7 +185,7 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    /// Makes this node the only one that is far from the others, in a site that has a round trip. With 0, no node is.
+    /// Delays only the frames from and to `node`; with 0, no frames. The site must have been created with a round trip.
     pub(super) fn set_far(&self, node: u32) -> Result<(), Failure> {
         let switch = self.switch.as_ref().and_then(|it| it.0.stdin.as_ref());
         let mut switch = switch.expect("the site has a round trip");

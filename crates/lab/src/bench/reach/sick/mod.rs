@@ -19,7 +19,7 @@ use sickness::Sickness;
 
 /// Seconds for which the hosts are sick.
 const SECONDS: f64 = 5.0;
-/// Seconds of writes before that.
+/// Seconds of writes before the hosts fall sick.
 const WARM_UP: f64 = 1.0;
 /// Seconds between two writes of one host.
 const PERIOD: f64 = 0.01;
