@@ -11,8 +11,9 @@ use ringwright_sims::{Step, Turmoil, World, run};
 
 const USAGE: &str = "\
 usage: replay --seed SEED [--nodes N] [-v | -vv]   shows the run of one seed
-       replay --seeds FROM..TO [--nodes N] [--failures MAX]
+       replay --seeds FROM..TO [--nodes N] [--failures MAX] [--digests]
                                                    runs all of these, and stops after MAX failures
+--digests prints a line for each seed, with its digest and the milliseconds until all nodes were in one ring again.
 A number may be hexadecimal, as 0x5eed. --engine turmoil runs the production code instead of the event queue.
 --schedule harsh draws a slow world with a floating address first, in which a healthy majority has to go on serving.";
 
@@ -21,6 +22,7 @@ struct Options {
     sweep: bool,
     nodes: Option<u32>,
     failures: u64,
+    digests: bool,
     detail: Detail,
     engine: Engine,
     schedule: Schedule,
@@ -50,6 +52,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
         sweep: false,
         nodes: None,
         failures: u64::MAX,
+        digests: false,
         detail: Detail::Rings,
         engine: Engine::Step,
         schedule: Schedule::Random,
@@ -70,6 +73,7 @@ fn parse(mut arguments: impl Iterator<Item = String>) -> Option<Options> {
             "--failures" => options.failures = number(&arguments.next()?)?,
             "--engine" => options.engine = arguments.next()?.parse().ok()?,
             "--schedule" => options.schedule = arguments.next()?.parse().ok()?,
+            "--digests" => options.digests = true,
             "-v" => options.detail = Detail::Phases,
             "-vv" => options.detail = Detail::Messages,
             _ => return None,
@@ -134,6 +138,10 @@ fn sweep<W: World>(options: &Options) -> io::Result<bool> {
                 rounds[passed.rounds.min(run::ROUNDS_MAX) as usize] += 1;
                 together.add(passed.together_after, seed);
                 settled.add(passed.settled_after, seed);
+                if options.digests {
+                    let millis = passed.together_after.as_millis();
+                    writeln!(out, "{seed} {} {millis}", passed.digest)?;
+                }
             }
             Err(failure) => {
                 failed += 1;
