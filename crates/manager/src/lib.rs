@@ -16,6 +16,7 @@
 //! The folders follow the diagram. `shared` is the shared state, and `sync` brings the members to the same one. `input` prepares it for
 //! the scheduler, `plan` turns the result into a `graph` of steps and carries them out, and `local` runs this node's actions. `lease` tracks
 //! how long it may hold resources, and `fencing` fences nodes. `config` reads the configuration, and `support` finds what can't be run.
+//! `dispatch` passes each input to these parts, and lends each part only the state that it needs.
 //!
 //! All members compute the same results. The member that tools call the DC announces what needs a single sender (the time, overdue
 //! actions), and reports.
@@ -28,6 +29,7 @@ extern crate std;
 mod codec;
 mod config;
 mod device;
+mod dispatch;
 mod fencing;
 mod graph;
 mod input;
@@ -41,15 +43,11 @@ mod shared;
 mod support;
 mod sync;
 
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::BTreeSet;
 use alloc::string::String;
-use core::net::IpAddr;
-use core::time::Duration;
 
-use ringwright_cib::Cib;
-use ringwright_cib::primitive::base_id;
+use bytes::Bytes;
 use ringwright_totem::ring::timing::Timing;
-use ringwright_totem::wire::service::cpg::GroupName;
 use ringwright_totem::{Instant, NodeId, RingId};
 use serde::{Deserialize, Serialize};
 
@@ -84,10 +82,10 @@ use local::Local;
 use local::retry::Retries;
 use plan::leaving::Leaving;
 use plan::state::Planning;
-use sync::asked::Asked;
-use sync::membership::View;
-use sync::message::{GROUP, PID, Parts};
-use sync::outbox::Outbox;
+use sync::asked::{AskedProgress, Callers};
+use sync::context::{Clock, Context, Listed};
+use sync::message::Parts;
+use sync::outbox::Effects;
 use sync::ring::RingState;
 use sync::storing::Storage;
 
@@ -111,15 +109,13 @@ pub(crate) struct Situation<'a> {
 /// A node's resource manager.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Manager {
-    me: NodeId,
-    now: Instant,
-    clock: Clock,
-    listed: Listed,
-    ring: RingState,
-    view: Option<View>,
+    /// This node, the time, the ring and the membership.
+    cx: Context,
     parts: Parts,
-    outbox: Outbox,
-    asked: BTreeMap<u64, Asked>,
+    /// Messages and outputs that the caller has yet to take.
+    out: Effects,
+    /// The changes that callers on this node are waiting for.
+    callers: Callers,
     storage: Storage,
     leaving: Option<Leaving>,
     shared: SharedState,
@@ -143,22 +139,6 @@ pub struct Manager {
     suspended: BTreeSet<String>,
     fencing: Fencings,
     watchdog: Watchdog,
-    #[serde(skip)]
-    outputs: VecDeque<Output>,
-}
-
-/// The relation of the caller's instants to the time of day, and to this process's start.
-#[derive(Debug, Serialize, Deserialize)]
-struct Clock {
-    unix_at_zero: u64,
-    started: Instant,
-}
-
-/// The nodelist: the names of all nodes, and their addresses.
-#[derive(Debug, Serialize, Deserialize)]
-struct Listed {
-    names: BTreeMap<NodeId, String>,
-    hosts: BTreeMap<IpAddr, String>,
 }
 
 impl Manager {
@@ -188,18 +168,22 @@ impl Manager {
             hosts,
             votes,
         } = nodes;
+        let others = Others::new(names.keys().copied(), timing, now);
         Self {
-            me,
-            now,
-            clock: Clock {
-                unix_at_zero: settings.unix_at_zero,
-                started: now,
+            cx: Context {
+                me,
+                now,
+                clock: Clock {
+                    unix_at_zero: settings.unix_at_zero,
+                    started: now,
+                },
+                listed: Listed { names, hosts },
+                ring: RingState::new(now),
+                view: None,
             },
-            ring: RingState::new(now),
-            view: None,
             parts: Parts::default(),
-            outbox: Outbox::default(),
-            asked: BTreeMap::new(),
+            out: Effects::default(),
+            callers: Callers::default(),
             storage: Storage::new(stored, now),
             leaving: None,
             shared,
@@ -213,15 +197,13 @@ impl Manager {
             retries: Retries::default(),
             leases: Leases::default(),
             terms,
-            others: Others::new(names.keys().copied(), timing, now),
+            others,
             network_checks: NetworkChecks::default(),
             vouching: Vouching::new(votes),
             tickets: Tickets::new(settings.secret),
             suspended: BTreeSet::new(),
             fencing: Fencings::new(fencing::late(timing)),
             watchdog,
-            listed: Listed { names, hosts },
-            outputs: VecDeque::new(),
         }
     }
 
@@ -241,194 +223,31 @@ impl Manager {
         self.vouching.reconfigure(votes);
         self.fencing.late = fencing::late(timing);
         self.others.reconfigure(names.keys().copied(), timing);
-        self.listed.hosts = hosts;
-        self.listed.names = names;
-    }
-
-    /// The process id and group through which managers exchange their messages.
-    ///
-    /// # Panics
-    /// Never: the group's name fits.
-    #[must_use]
-    pub fn process(&self) -> (u32, GroupName) {
-        (PID, GroupName::new(GROUP).expect("the name fits"))
-    }
-
-    /// Returns true for a manager's process: see [`Manager::process`].
-    #[must_use]
-    pub fn is_process(&self, pid: u32, group: &GroupName) -> bool {
-        pid == PID && group.as_bytes() == GROUP
-    }
-
-    /// The state shared by the members, as far as this node has processed it.
-    #[must_use]
-    pub fn shared(&self) -> &SharedState {
-        &self.shared
-    }
-
-    /// Members of the group, ascending: nodes that run ringwright. Empty before the first membership.
-    #[must_use]
-    pub fn members(&self) -> &[NodeId] {
-        self.view.as_ref().map_or(&[], |view| &view.id.members)
-    }
-
-    /// Returns true if the members agree on one state.
-    #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.view.as_ref().is_some_and(|view| view.settled)
-    }
-
-    /// Returns true if the members may change the shared state.
-    #[must_use]
-    pub fn is_quorate(&self) -> bool {
-        self.view.as_ref().is_some_and(View::is_quorate)
-    }
-
-    /// The member that tools call the DC: the one with the lowest id.
-    #[must_use]
-    pub fn dc(&self) -> Option<NodeId> {
-        self.members().first().copied()
-    }
-
-    /// The current transition.
-    #[must_use]
-    pub fn transition(&self) -> Option<&Transition> {
-        self.planning.transition.as_ref()
-    }
-
-    /// Returns true if nothing is in progress or pending: all actions have ended, and the configuration is stored.
-    #[must_use]
-    pub fn is_idle(&self) -> bool {
-        self.planning.is_idle() && self.is_stored()
-    }
-
-    /// Returns true if this node is leaving.
-    #[must_use]
-    pub fn is_leaving(&self) -> bool {
-        self.leaving.is_some()
-    }
-
-    /// The whole cluster information base: configuration and status.
-    #[must_use]
-    pub fn cib(&self) -> Cib {
-        self.shared.cib(self.is_quorate(), self.dc())
-    }
-
-    /// The CIB as passed to placement, for display. Without fencing, it shows a lost node's resources as stopped.
-    /// After a cleanup, resources that ran are shown as running until they are probed.
-    #[must_use]
-    pub fn cib_to_show(&self) -> Cib {
-        let mut cib = self.cib();
-        self.shared.recall(&mut cib);
-        input::cib::placement_input(&self.shared, cib, &self.ring.members, &self.unrunnable())
-    }
-
-    /// Resources that this node holds on a lease, with the end of each lease.
-    pub fn leases(&self) -> impl Iterator<Item = (&str, Option<Instant>)> {
-        self.leases.held()
-    }
-
-    /// The longest lease of any member; `None` if addresses are held until they are stopped. See [`Manager::hold_lease`].
-    #[must_use]
-    pub fn lease(&self) -> Option<Duration> {
-        lease::option::lease(&self.shared.base, self.shared.lease, self.shared.lease_min)
-    }
-
-    /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
-    /// fence devices. They need a [patient](ringwright_totem::ring::Mode) ring.
-    #[must_use]
-    pub fn has_services(&self) -> bool {
-        let (base, found) = (&self.shared.base, self.shared.base.dependents());
-        // A deleted service runs until it is stopped.
-        let is_service = |(id, it): (&String, &History)| {
-            !it.agent.is_address()
-                && it.agent.starts_something()
-                && !found.leased.contains(base_id(id))
-                && it.may_hold()
-        };
-        found.has_services
-            || self.own.resources.iter().any(is_service)
-            || !found.leased.is_empty() && !config::options::has_leases(base)
-    }
-
-    /// Configured resources that can't be run, with the reason. They are left as they are.
-    #[must_use]
-    pub fn unrunnable(&self) -> BTreeMap<String, String> {
-        support::refusals::unrunnable(&self.shared.base)
+        self.cx.listed.hosts = hosts;
+        self.cx.listed.names = names;
     }
 
     /// Returns the next output to carry out, oldest first.
     pub fn poll_output(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
+        self.out.outputs.pop_front()
     }
 
-    /// Returns the latest time at which to call [`Manager::handle_timeout`].
+    /// Returns the next message to the group. It stays the next until [`Manager::message_taken`].
     #[must_use]
-    pub fn poll_timeout(&self) -> Option<Instant> {
-        let lease = self.hold_lease();
-        [
-            self.local
-                .poll_timeout()
-                .filter(|at| at.as_nanos() < u64::MAX),
-            self.leases.poll_timeout(self.now, lease),
-            self.vouch_timeout(),
-            self.ticket_timeout(),
-            self.retries.poll_timeout(self.now),
-            self.fence_timeout(),
-            self.driver_timeout(),
-            self.storing_timeout(),
-            self.leaving_timeout(),
-            self.join_deadline(),
-            self.ring
-                .newcomers
-                .poll_timeout()
-                .filter(|_| self.ring.synchronised),
-        ]
-        .into_iter()
-        .flatten()
-        .min()
+    pub fn next_message(&self) -> Option<Bytes> {
+        self.out.outbox.front()
     }
 
-    fn unix(&self) -> u64 {
-        self.clock.unix_at_zero + self.now.since(Instant::ZERO).as_secs()
-    }
-
-    fn at_unix(&self, seconds: u64) -> Instant {
-        Instant::ZERO + Duration::from_secs(seconds.saturating_sub(self.clock.unix_at_zero))
-    }
-
-    fn event(&mut self, event: Event) {
-        self.outputs.push_back(Output::Event(event));
-    }
-
-    /// Handles an answer or a request.
-    pub fn handle_input(&mut self, now: Instant, input: Input) {
-        self.now = now;
-        match input {
-            Input::Done { attempt, outcome } => self.on_done(attempt, outcome),
-            Input::Renewed {
-                resource,
-                until,
-                renewal,
-            } => self.on_renewed(&resource, until, renewal),
-            Input::Revoked { attempt } => {
-                if let Some(node) = self.others.on_revoked(now, attempt) {
-                    self.event(Event::Revoked { node });
-                }
-            }
-            Input::Stored(mark) => self.on_durable(mark),
-            Input::Change { id, change } => self.ask(id, change),
+    /// Removes the message that the ring has accepted.
+    pub fn message_taken(&mut self) {
+        if let Some(id) = self.out.outbox.pop() {
+            self.callers.set_progress(id, AskedProgress::Sent);
         }
-        self.run_pending();
     }
 
-    /// Handles expired timers.
-    pub fn handle_timeout(&mut self, now: Instant) {
-        self.now = now;
-        self.end_wait_for_newcomers();
-        self.on_time();
-        self.run_pending();
-        self.report_leave_blocker();
+    /// Returns the next datagram for another manager.
+    pub fn poll_datagram(&mut self) -> Option<(NodeId, Bytes)> {
+        self.vouching.poll_datagram()
     }
 }
 

@@ -5,10 +5,10 @@
 
 mod guard;
 mod notes;
-mod report;
-mod request;
+pub(super) mod report;
+pub(super) mod request;
 mod sequence;
-mod served;
+pub(super) mod served;
 pub(super) mod state;
 mod supplies;
 mod topology;
@@ -24,26 +24,34 @@ use ringwright_cib::options::Setting;
 use ringwright_totem::ring::timing::Timing;
 use serde::{Deserialize, Serialize};
 
+use super::Situation;
+use super::device::{self, Device, FenceLevels, Plan};
+use super::io::Output;
+use super::local::GRACE;
+use crate::config::{intent, options};
+use crate::lease::Leases;
+use crate::lease::others::Others;
+use crate::lease::terms::Terms;
+use crate::lease::vouch::Vouching;
+use crate::local::Local;
+use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
+use crate::shared::SharedState;
+use crate::shared::status::Presence;
+use crate::support::refusals;
+use crate::sync::context::Context;
+use crate::sync::message::Message;
+use crate::sync::outbox::Effects;
+use crate::{Instant, NodeId};
+use sequence::{FenceSequence, Next};
+use state::Fencings;
+use watchdog::Resetting;
+
 pub use guard::NotFencedReason;
-pub(super) use guard::{TERMINATE, is_stuck, judge};
+pub(super) use guard::{TERMINATE, is_stuck, judge, may_fence_online};
 pub(super) use notes::Notes;
 pub use notes::PastFencing;
 pub(super) use report::FenceReport;
 pub(super) use sequence::NotFenced;
-
-use super::device::{self, Device, FenceLevels, Plan};
-use super::graph::Work;
-use super::io::{Event, Output};
-use super::local::GRACE;
-use super::{Manager, Situation};
-use crate::config::{intent, options};
-use crate::resource::{Action, AttemptId, Execution, ExitCode, FenceOperation, Operation, Outcome};
-use crate::shared::status::Presence;
-use crate::support::refusals;
-use crate::sync::message::{InFlight, Message};
-use crate::{Instant, NodeId};
-use sequence::{FenceSequence, Next};
-use watchdog::Resetting;
 
 /// Maximum pause between attempts. Pauses start at a second and double.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
@@ -239,58 +247,31 @@ impl Fence {
     }
 }
 
-impl Manager {
-    /// Updates when the targets of fencings were last heard from outside the ring.
-    pub fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
-        for (target, fence) in &mut self.fencing.own {
-            fence.called = last(*target);
-        }
-    }
+/// Carries out the fencings that plans have assigned to this node.
+pub(crate) struct Fencer<'a> {
+    /// This node, the time and the membership.
+    pub(crate) cx: &'a Context,
+    /// The configuration, and the status of the targets.
+    pub(crate) shared: &'a SharedState,
+    /// Evidence that this node's ring is alive.
+    pub(crate) leases: &'a Leases,
+    /// Tells how long the ring needs to lose a node.
+    pub(crate) terms: &'a Terms,
+    /// Tells since when a target has been silent.
+    pub(crate) others: &'a Others,
+    /// Tells whether this ring is a majority.
+    pub(crate) vouching: &'a Vouching,
+    /// Numbers the requests to the executor.
+    pub(crate) local: &'a mut Local,
+    /// The fencings in progress.
+    pub(crate) fencing: &'a mut Fencings,
+    /// Takes requests to fence agents, and reports to the members.
+    pub(crate) out: &'a mut Effects,
+}
 
-    /// Nodes that should be fenced but aren't, with the reason.
-    pub fn unfenced(&self) -> impl Iterator<Item = (NodeId, String)> {
-        let failed = self.shared.unfenced.iter();
-        let tried_again = failed
-            .filter(|(node, _)| !self.fencing.spared.contains_key(node) && !self.hears(**node))
-            .map(|(node, failed)| (*node, format!("{}; retrying", failed.why)));
-        let spared = self.fencing.spared.iter().map(|(node, spared)| {
-            let failed = self
-                .shared
-                .unfenced
-                .get(node)
-                .filter(|_| *spared == NotFencedReason::Later);
-            let why = failed.map_or_else(|| spared.to_string(), |failed| failed.why.clone());
-            (*node, why)
-        });
-        let failing = self.fencing.notes.failures.iter();
-        let failing = failing
-            .filter(|(node, _)| {
-                !self.fencing.spared.contains_key(node) && !self.shared.unfenced.contains_key(node)
-            })
-            .map(|(node, why)| (*node, format!("{why}; retrying")));
-        spared.chain(tried_again).chain(failing)
-    }
-
-    /// Returns true if a node is online: on the ring or in the group.
-    #[must_use]
-    pub fn hears(&self, node: NodeId) -> bool {
-        self.ring.members.contains(&node) || self.members().contains(&node)
-    }
-
-    /// Returns true if a node may be fenced while it is online: an administrator asked for it, or one of its agents tried to stop a
-    /// resource and failed, and nothing has happened to that resource since.
-    #[must_use]
-    pub fn may_fence_online(&self, node: NodeId) -> bool {
-        guard::may_fence_online(&self.shared, node)
-    }
-
-    /// The last 100 fencings that ended while this node was a member, oldest first.
-    pub fn past_fencings(&self) -> impl Iterator<Item = &PastFencing> {
-        self.fencing.notes.past.iter()
-    }
-
+impl Fencer<'_> {
     /// Starts to fence a node.
-    pub(super) fn fence(
+    pub(crate) fn fence(
         &mut self,
         step: (u32, u32),
         target: NodeId,
@@ -309,15 +290,18 @@ impl Manager {
             .map(|status| status.name.clone());
         let name = name.unwrap_or_default();
         let timeout = self.shared.base.setting("stonith-timeout").period();
-        let heard = self.hears(target);
+        let heard = self.cx.hears(target);
         let (begun, late) = if heard {
-            (self.now, Duration::ZERO)
+            (self.cx.now, Duration::ZERO)
         } else {
             // Neither a failed attempt nor an earlier request shortens the wait.
-            let lost = *self.fencing.lost_since.entry(target).or_insert(self.now);
+            let lost = *self.fencing.lost_since.entry(target).or_insert(self.cx.now);
             // This node may have missed the target earlier than the others, while it was cut off itself.
             let lost = lost.max(self.others.steady_since());
-            (lost, self.fencing.late.saturating_sub(self.now.since(lost)))
+            (
+                lost,
+                self.fencing.late.saturating_sub(self.cx.now.since(lost)),
+            )
         };
         let head_start = plan.head_start.max(late);
         let mut sequence = FenceSequence::new(&name, operation, plan.levels, timeout, head_start);
@@ -331,7 +315,7 @@ impl Manager {
             called: None,
             reported_off: Vec::new(),
             sequence,
-            state: FenceState::Waiting(self.now),
+            state: FenceState::Waiting(self.cx.now),
         };
         self.fencing.own.insert(target, fence);
         self.continue_fencing(target);
@@ -343,7 +327,7 @@ impl Manager {
     }
 
     fn advance_fencing(&mut self, target: NodeId, is_proven: bool) {
-        let (now, heard) = (self.now, self.hears(target));
+        let (now, heard) = (self.cx.now, self.cx.hears(target));
         let Some(fence) = self.fencing.own.get_mut(&target) else {
             return;
         };
@@ -355,13 +339,14 @@ impl Manager {
                 let attempt = self.local.next_attempt();
                 let deadline = now + fence.sequence.time_limit() + GRACE;
                 fence.state = FenceState::Asking(attempt, deadline);
-                self.outputs.push_back(Output::Fence { attempt, request });
+                self.out.push(Output::Fence { attempt, request });
             }
             Next::Wait(least, most) => {
                 // Two nodes that fence each other must wait for different times.
                 let spread =
                     u64::try_from(most.saturating_sub(least).as_nanos()).unwrap_or(u64::MAX);
-                let mixed = super::codec::fnv(format!("{} {}", self.me, now.as_nanos()).as_bytes());
+                let mixed =
+                    super::codec::fnv(format!("{} {}", self.cx.me, now.as_nanos()).as_bytes());
                 let more = mixed.checked_rem(spread).unwrap_or(0);
                 fence.state = FenceState::Waiting(now + least + Duration::from_nanos(more));
             }
@@ -387,7 +372,7 @@ impl Manager {
     }
 
     /// Handles a fence agent's answer. Returns true if the attempt belongs to a fencing.
-    pub(super) fn on_fence_answer(&mut self, attempt: AttemptId, outcome: &Outcome) -> bool {
+    pub(crate) fn on_answer(&mut self, attempt: AttemptId, outcome: &Outcome) -> bool {
         let asked =
             |fence: &Fence| matches!(fence.state, FenceState::Asking(asked, _) if asked == attempt);
         let found = self.fencing.own.iter_mut().find(|(_, fence)| asked(fence));
@@ -403,44 +388,22 @@ impl Manager {
         fence.sequence.on_answer(outcome);
         let news = reported(&fence.sequence).filter(|why| before.as_ref() != Some(why));
         if let Some(why) = news
-            && self.is_greeted()
+            && self.cx.is_greeted()
         {
-            self.send(&Message::FenceFailed { target, why });
+            self.out.send(&Message::FenceFailed { target, why });
         }
         self.continue_fencing(target);
         true
     }
 
-    /// Returns true if the members accept messages about their present membership.
-    fn is_greeted(&self) -> bool {
-        let view = self.view.as_ref();
-        view.is_some_and(crate::sync::membership::View::is_greeted)
-    }
-
-    /// Returns when a fencing needs attention next.
-    pub(super) fn fence_timeout(&self) -> Option<Instant> {
-        let times = self
-            .fencing
-            .own
-            .values()
-            .filter_map(|fence| match fence.state {
-                FenceState::Waiting(until)
-                | FenceState::Asking(_, until)
-                | FenceState::Watching(until) => Some(until),
-                // Each visit of the token looks at these.
-                FenceState::Proving(_) | FenceState::Resetting(_) | FenceState::Over { .. } => None,
-            });
-        times.min()
-    }
-
     /// Handles deadlines that have passed, and reports results to the other members.
-    pub(super) fn poll_fencing(&mut self) {
+    pub(crate) fn poll(&mut self) {
         let targets: Vec<_> = self.fencing.own.keys().copied().collect();
         for target in targets {
-            let (now, heard) = (self.now, self.hears(target));
-            let may_fence = self.may_fence_online(target);
+            let (now, heard) = (self.cx.now, self.cx.hears(target));
+            let may_fence = may_fence_online(self.shared, target);
             let is_well = heard && !may_fence;
-            let alive = self.leases.evidence_of(self.ring.id);
+            let alive = self.leases.evidence_of(self.cx.ring.id);
             let Some(fence) = self.fencing.own.get_mut(&target) else {
                 continue;
             };
@@ -498,10 +461,10 @@ impl Manager {
     /// Reports results to the other members, again after each membership change until they have received them.
     fn report_fenced(&mut self) {
         // Earlier, it isn't known which nodes were restarted.
-        if !self.is_settled() {
+        if !self.cx.is_settled() {
             return;
         }
-        let members = self.members().to_vec();
+        let members = self.cx.members().to_vec();
         let mut messages = Vec::new();
         for (target, fence) in &mut self.fencing.own {
             if let FenceState::Over { result, reported } = &mut fence.state
@@ -528,18 +491,18 @@ impl Manager {
             }
         }
         for message in &messages {
-            self.send(message);
+            self.out.send(message);
         }
     }
 
     /// Spares nodes that were offline and are back.
-    pub(super) fn spare_returned(&mut self) {
+    pub(crate) fn spare_returned(&mut self) {
         let back = self.fencing.own.iter().filter(|(target, fence)| {
             let is_over = matches!(
                 fence.state,
                 FenceState::Watching(_) | FenceState::Over { .. }
             );
-            !fence.heard && !is_over && self.hears(**target)
+            !fence.heard && !is_over && self.cx.hears(**target)
         });
         let back: Vec<_> = back.map(|(target, _)| *target).collect();
         for target in back {
@@ -548,7 +511,7 @@ impl Manager {
     }
 
     /// Nodes have joined as new processes. A device that acted on one of them may report that only now.
-    pub(super) fn note_restarted(&mut self, nodes: &[NodeId]) {
+    pub(crate) fn note_restarted(&mut self, nodes: &[NodeId]) {
         for node in nodes {
             let fence = self.fencing.own.get_mut(node);
             if let Some(fence) = fence.filter(|fence| fence.sequence.has_begun()) {
@@ -559,7 +522,7 @@ impl Manager {
     }
 
     /// Stops fencing a node, apart from requests in progress.
-    pub(super) fn spare(&mut self, target: NodeId) {
+    fn spare(&mut self, target: NodeId) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
             let is_asked = matches!(fence.state, FenceState::Asking(..));
             fence.sequence.spare(is_asked);
@@ -569,53 +532,14 @@ impl Manager {
         }
     }
 
-    /// An operator has confirmed that a node is off: its fencing ends, and so does an agent in progress, which could switch the node off
-    /// after its return.
-    pub(super) fn on_confirmed(&mut self, by: NodeId, target: NodeId) {
-        self.fencing.notes.record(PastFencing {
-            node: target,
-            by,
-            confirmed: true,
-            at: self.now,
-            failure: None,
-        });
-        let (node, failure) = (target, None);
-        self.event(Event::Fenced { node, failure });
-        let is_its =
-            |work: &Work| matches!(work, Work::Fence { target: fenced, .. } if *fenced == target);
-        let steps = self.running().filter(|(_, step, _)| is_its(&step.work));
-        let steps: Vec<_> = steps.map(|(number, ..)| number).collect();
-        for step in steps {
-            self.end_fence_step(step, true);
-        }
-        self.fencing.notes.failures.remove(&target);
-        if let Some(fence) = self.fencing.own.get_mut(&target) {
-            if let FenceState::Asking(attempt, _) = fence.state {
-                self.outputs.push_back(Output::Cancel(attempt));
-            }
-            fence.state = FenceState::Over {
-                result: Ok(()),
-                reported: false,
-            };
-        }
-    }
-
-    fn end_fence_step(&mut self, (number, step): (u32, u32), is_fenced: bool) {
-        self.planning.unfinished.end((number, step), is_fenced);
-        let current = self.planning.transition.as_mut();
-        if let Some(transition) = current.filter(|current| current.number() == number) {
-            transition.end(step, is_fenced);
-        }
-    }
-
     /// The membership has changed. Fencings that have begun complete, and the other members wait for them; everything else is planned
     /// again.
-    pub(super) fn review_fencing(&mut self) {
+    pub(crate) fn on_members(&mut self) {
         self.spare_returned();
-        self.shared.unfenced.clear();
+
         self.fencing.notes.failures.clear();
         self.fencing.retry_at = None;
-        let outputs = &mut self.outputs;
+
         self.fencing.own.retain(|_, fence| {
             fence.step = None;
             fence.reported_off.clear();
@@ -625,16 +549,11 @@ impl Manager {
                     result.is_ok()
                 }
                 FenceState::Asking(attempt, _) if !fence.sequence.has_begun() => {
-                    outputs.push_back(Output::Cancel(*attempt));
+                    self.out.push(Output::Cancel(*attempt));
                     false
                 }
                 _ => fence.sequence.has_begun(),
             }
         });
-    }
-
-    /// Ids of this node's fencings in progress.
-    pub(super) fn fencings_in_flight(&self) -> impl Iterator<Item = (u64, InFlight)> {
-        self.fencing.own.values().map(|fence| (fence.id.0, None))
     }
 }

@@ -39,7 +39,7 @@ pub(crate) struct Notes {
     /// Members that came back from being fenced without a restart.
     pub(crate) survivors: BTreeSet<NodeId>,
     /// The last fencings, oldest first.
-    pub(super) past: VecDeque<PastFencing>,
+    pub(crate) past: VecDeque<PastFencing>,
 }
 
 impl Notes {

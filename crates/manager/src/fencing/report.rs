@@ -4,11 +4,15 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::super::io::{AbandonReason, Event};
-use super::{NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD};
+use super::state::Fencings;
+use super::{FenceState, NotFenced, PAUSE_MAX, PastFencing, STILL_HEARD, may_fence_online};
+use crate::NodeId;
+use crate::io::{Event, Output};
 use crate::local::pause::backoff;
-use crate::shared::status::{Presence, Unfenced};
-use crate::{Manager, NodeId};
+use crate::shared::SharedState;
+use crate::shared::status::{NodeStatus, Presence, Unfenced};
+use crate::sync::context::Context;
+use crate::sync::outbox::Effects;
 
 /// A member's report on a fencing that it carried out.
 pub(crate) struct FenceReport {
@@ -18,48 +22,77 @@ pub(crate) struct FenceReport {
     pub(crate) result: Result<(), NotFenced>,
 }
 
-impl Manager {
+impl SharedState {
+    /// Returns true if a node is known to be off.
+    pub(crate) fn is_fenced(&self, node: NodeId) -> bool {
+        let status = self.nodes.get(&node);
+        status.is_some_and(|status| status.presence == Presence::Fenced)
+    }
+
+    /// Handles a member's report of supplies that it has switched off.
+    pub(crate) fn on_supplies(&mut self, from: NodeId, target: NodeId, off: Vec<String>) {
+        if off.is_empty() {
+            self.supplies.remove(&target);
+        } else {
+            self.supplies.insert(target, (from, off));
+        }
+    }
+
+    /// A member has stated its promise.
+    pub(crate) fn on_watchdog(&mut self, from: NodeId, promise: Option<Duration>) {
+        if let Some(status) = self.nodes.get_mut(&from) {
+            status.watchdog = promise;
+        }
+    }
+
+    /// An administrator asks to fence a node: it is tried at once, even if the last attempt has just failed.
+    pub(crate) fn on_fence_request(&mut self, name: &str) {
+        let target = self.node_of(name);
+        if let Some(failed) = target.and_then(|target| self.unfenced.get_mut(&target)) {
+            failed.waits = false;
+        }
+    }
+}
+
+/// Records how fencings have ended, in the same way on all members.
+pub(crate) struct FenceRecorder<'a> {
+    /// This node, the time and the membership.
+    pub(crate) cx: &'a Context,
+    /// Records which nodes are fenced, and which could not be.
+    pub(crate) shared: &'a mut SharedState,
+    /// This node's status, from which a request to fence it is withdrawn.
+    pub(crate) own: &'a mut NodeStatus,
+    /// The notes on fencings, and the time of the next attempt.
+    pub(crate) fencing: &'a mut Fencings,
+    /// Takes the events.
+    pub(crate) out: &'a mut Effects,
+}
+
+impl FenceRecorder<'_> {
     /// Handles a member's report that an attempt failed and the fencing goes on.
     pub(crate) fn on_fence_failure(&mut self, target: NodeId, why: String) {
         self.fencing.notes.failures.insert(target, why.clone());
-        self.event(Event::FenceFailed { node: target, why });
+        self.out.event(Event::FenceFailed { node: target, why });
     }
 
-    /// Handles a member's report on a fencing.
-    pub(crate) fn on_fenced(&mut self, from: NodeId, reported: FenceReport) {
-        let FenceReport {
-            step,
-            target,
-            attempt,
-            result,
-        } = reported;
-        if let Some(view) = &mut self.view {
-            view.in_flight.remove(&(from, attempt));
-        }
-        if from == self.me {
-            self.fencing.own.retain(|_, fence| fence.id.0 != attempt);
-        }
-        // A node that was fenced and has started again may hold resources.
-        let is_back = self.members().contains(&target);
-        if let Some(step) = step {
-            self.end_fence_step(step, result.is_ok() && !is_back);
-        }
+    /// Records the result of a fencing. Returns the reason if it has failed, and no operator has confirmed that the node is off.
+    pub(crate) fn on_result(
+        &mut self,
+        target: NodeId,
+        result: Result<(), NotFenced>,
+    ) -> Option<String> {
         self.shared.supplies.remove(&target);
         let attempts = self.fencing.notes.failures.remove(&target);
-        let status = self.shared.nodes.get(&target);
-        let is_confirmed = status.is_some_and(|status| status.presence == Presence::Fenced);
-        let failure = match result {
-            Err(_) if is_confirmed => None,
-            Ok(()) if is_back => {
+        match result {
+            Err(_) if self.shared.is_fenced(target) => None,
+            Ok(()) if self.cx.members().contains(&target) => {
                 self.withdraw_request(target);
                 self.shared.unfenced.remove(&target);
-                self.planning.dirty = true;
                 None
             }
             Ok(()) => {
                 self.fencing.notes.fenced(target, attempts);
                 self.shared.fenced(target);
-                self.planning.dirty = true;
                 None
             }
             Err(failed) => {
@@ -68,29 +101,67 @@ impl Manager {
                 // A failed request is over, unless the machine may still go down.
                 if why == STILL_HEARD || !self.is_well(target) {
                     let pause = self.note_unfenced(target, failed);
-                    let at = self.now + pause;
+                    let at = self.cx.now + pause;
                     self.fencing.retry_at =
                         Some(self.fencing.retry_at.map_or(at, |other| other.min(at)));
                 }
-                self.abandon(AbandonReason::NotFenced);
                 Some(why)
             }
-        };
-        if !is_confirmed {
-            self.note_end(target, from, failure);
         }
     }
 
     /// Notes the end of a fencing for `status`, and reports it.
-    pub(super) fn note_end(&mut self, node: NodeId, by: NodeId, failure: Option<String>) {
+    pub(crate) fn note_end(&mut self, node: NodeId, by: NodeId, failure: Option<String>) {
         self.fencing.notes.record(PastFencing {
             node,
             by,
             confirmed: false,
-            at: self.now,
+            at: self.cx.now,
             failure: failure.clone(),
         });
-        self.event(Event::Fenced { node, failure });
+        self.out.event(Event::Fenced { node, failure });
+    }
+
+    /// Notes an operator's confirmation that a node is off for `status`, and reports it.
+    pub(crate) fn note_confirmed(&mut self, by: NodeId, target: NodeId) {
+        self.fencing.notes.record(PastFencing {
+            node: target,
+            by,
+            confirmed: true,
+            at: self.cx.now,
+            failure: None,
+        });
+        let (node, failure) = (target, None);
+        self.out.event(Event::Fenced { node, failure });
+    }
+
+    /// Ends this node's fencing of a node that an operator has confirmed to be off, and cancels its agent.
+    pub(crate) fn end_confirmed(&mut self, target: NodeId) {
+        self.fencing.notes.failures.remove(&target);
+        if let Some(fence) = self.fencing.own.get_mut(&target) {
+            if let FenceState::Asking(attempt, _) = fence.state {
+                self.out.push(Output::Cancel(attempt));
+            }
+            fence.state = FenceState::Over {
+                result: Ok(()),
+                reported: false,
+            };
+        }
+    }
+
+    /// Counts nodes as fenced that were asked to reset themselves, and are back sooner than they had promised.
+    pub(crate) fn note_resets(&mut self, restarted: &[NodeId], by: NodeId) {
+        for &node in restarted {
+            if self
+                .shared
+                .nodes
+                .get(&node)
+                .is_some_and(|status| status.is_resetting)
+            {
+                self.shared.fenced(node);
+                self.note_end(node, by, None);
+            }
+        }
     }
 
     /// Allows the next attempts. An online node that no longer has to be fenced doesn't delay others any further.
@@ -107,7 +178,7 @@ impl Manager {
 
     /// Returns true for a member that there is no reason to fence.
     fn is_well(&self, node: NodeId) -> bool {
-        self.members().contains(&node) && !self.may_fence_online(node)
+        self.cx.members().contains(&node) && !may_fence_online(self.shared, node)
     }
 
     /// Counts a failure. Returns the pause before the next attempt.

@@ -4,59 +4,48 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::super::Manager;
-use super::super::graph::Work;
 use super::guard::{NotFencedReason, TERMINATE, is_requested, judge_online};
+use super::report::FenceRecorder;
 use crate::NodeId;
 use crate::config::options;
+use crate::shared::SharedState;
+use crate::sync::context::Context;
 
-impl Manager {
-    /// Returns why an online node can't be fenced on request.
-    pub(crate) fn refuse_to_fence(&self, name: &str) -> Option<String> {
-        let target = self.shared.node_of(name)?;
-        let base = &self.shared.base;
-        let why = if !options::fences(base) {
-            "stonith-enabled is false".to_string()
-        } else if !options::has_fencer(base) {
-            "there is no fence device".to_string()
-        } else if !self.is_quorate() {
-            NotFencedReason::NoQuorum.to_string()
-        } else if self.shared.has_namesake(target) {
-            NotFencedReason::Namesake.to_string()
-        } else {
-            let refused = judge_online(&self.shared, &self.ring.members, target).err()?;
-            refused.to_string()
-        };
-        Some(format!("{name} can't be fenced: {why}"))
-    }
+/// Returns why an online node can't be fenced on request.
+pub(crate) fn refuse_to_fence(cx: &Context, shared: &SharedState, name: &str) -> Option<String> {
+    let target = shared.node_of(name)?;
+    let base = &shared.base;
+    let why = if !options::fences(base) {
+        "stonith-enabled is false".to_string()
+    } else if !options::has_fencer(base) {
+        "there is no fence device".to_string()
+    } else if !cx.is_quorate() {
+        NotFencedReason::NoQuorum.to_string()
+    } else if shared.has_namesake(target) {
+        NotFencedReason::Namesake.to_string()
+    } else {
+        let refused = judge_online(shared, &cx.ring.members, target).err()?;
+        refused.to_string()
+    };
+    Some(format!("{name} can't be fenced: {why}"))
+}
 
+impl FenceRecorder<'_> {
     /// Drops the requests that the last plan had to refuse, and notes why: they must not switch off a node later. Returns true if
-    /// there was one.
-    pub(crate) fn drop_refused_requests(&mut self) -> bool {
-        let is_begun = |target: NodeId| {
-            let mut running = self.running();
-            running.any(|(_, step, _)| matches!(step.work, Work::Fence { target: begun, .. } if begun == target))
-        };
+    /// there was one. The fencings of the nodes in `begun` are running, and go on.
+    pub(crate) fn drop_refused_requests(&mut self, begun: &[NodeId]) -> bool {
         let refused = self.fencing.spared.iter().filter(|(target, _)| {
-            self.members().contains(target)
-                && is_requested(&self.shared, **target)
-                && !is_begun(**target)
+            self.cx.members().contains(target)
+                && is_requested(self.shared, **target)
+                && !begun.contains(target)
         });
         let refused: Vec<_> = refused.map(|(target, why)| (*target, *why)).collect();
         for (target, why) in &refused {
             self.withdraw_request(*target);
-            let by = self.dc().unwrap_or(self.me);
+            let by = self.cx.dc().unwrap_or(self.cx.me);
             self.note_end(*target, by, Some(why.to_string()));
         }
         !refused.is_empty()
-    }
-
-    /// An administrator asks to fence a node: it is tried at once, even if the last attempt has just failed.
-    pub(crate) fn on_request(&mut self, name: &str) {
-        let target = self.shared.node_of(name);
-        if let Some(failed) = target.and_then(|target| self.shared.unfenced.get_mut(&target)) {
-            failed.waits = false;
-        }
     }
 
     /// Withdraws the request to fence a node.
@@ -64,7 +53,7 @@ impl Manager {
         if let Some(status) = self.shared.nodes.get_mut(&target) {
             status.set(TERMINATE, None);
         }
-        if target == self.me {
+        if target == self.cx.me {
             self.own.set(TERMINATE, None);
         }
     }

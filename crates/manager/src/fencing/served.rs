@@ -4,10 +4,12 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringwright_cib::Cib;
+
 use super::super::device::{self, Device};
 use super::topology::levels;
-use crate::Manager;
 use crate::config::options;
+use crate::shared::SharedState;
 
 /// Returns the nodes that a device's own parameters name; `None` if only its agent knows them.
 fn listed(device: &Device) -> Option<Vec<&str>> {
@@ -37,58 +39,53 @@ fn unusable(level: &[String], devices: &[Device], disabled: &[String]) -> Option
     })
 }
 
-impl Manager {
-    /// Returns a warning for each node that could not be fenced, and for each level that would be skipped.
-    pub(crate) fn unserved_nodes(&self) -> Vec<String> {
-        let shared = &self.shared;
-        let nodes = || {
-            shared
-                .nodes
-                .iter()
-                .map(|(node, status)| (*node, status.name.as_str()))
-        };
-        let named: Vec<_> = nodes().collect();
-        let now = i64::try_from(shared.now).ok();
-        let cib = self.cib_to_show();
-        let devices = device::devices(&cib, &named, now);
-        let disabled = device::disabled(&shared.base);
-        let mut warnings = Vec::new();
-        // The absence of all devices has its own warning, and so has that of a watchdog.
-        if devices.is_empty() || options::watchdog(&shared.base).is_some() {
-            return warnings;
-        }
-        for (_, name) in nodes().filter(|(_, name)| !name.is_empty()) {
-            let levels = levels(&cib, name);
-            let mut usable = Vec::new();
-            for (index, level) in levels.iter().flatten() {
-                match unusable(level, &devices, &disabled) {
-                    Some(why) => {
-                        warnings.push(format!("fencing level {index} of {name} is skipped: {why}"));
-                    }
-                    None => usable.push(level),
+/// Returns a warning for each node that could not be fenced, and for each level that would be skipped.
+pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
+    let nodes = || {
+        shared
+            .nodes
+            .iter()
+            .map(|(node, status)| (*node, status.name.as_str()))
+    };
+    let named: Vec<_> = nodes().collect();
+    let now = i64::try_from(shared.now).ok();
+    let devices = device::devices(cib, &named, now);
+    let disabled = device::disabled(&shared.base);
+    let mut warnings = Vec::new();
+    // The absence of all devices has its own warning, and so has that of a watchdog.
+    if devices.is_empty() || options::watchdog(&shared.base).is_some() {
+        return warnings;
+    }
+    for (_, name) in nodes().filter(|(_, name)| !name.is_empty()) {
+        let levels = levels(cib, name);
+        let mut usable = Vec::new();
+        for (index, level) in levels.iter().flatten() {
+            match unusable(level, &devices, &disabled) {
+                Some(why) => {
+                    warnings.push(format!("fencing level {index} of {name} is skipped: {why}"));
                 }
+                None => usable.push(level),
             }
-            let serves = |device: &&Device| {
-                listed(device)
-                    .is_none_or(|names| names.iter().any(|it| it.eq_ignore_ascii_case(name)))
-            };
-            let serving: Vec<_> = devices
+        }
+        let serves = |device: &&Device| {
+            listed(device).is_none_or(|names| names.iter().any(|it| it.eq_ignore_ascii_case(name)))
+        };
+        let serving: Vec<_> = devices
+            .iter()
+            .filter(serves)
+            .map(|device| &device.id)
+            .collect();
+        let is_served = match levels {
+            None => !serving.is_empty(),
+            Some(_) => usable
                 .iter()
-                .filter(serves)
-                .map(|device| &device.id)
-                .collect();
-            let is_served = match levels {
-                None => !serving.is_empty(),
-                Some(_) => usable
-                    .iter()
-                    .any(|level| level.iter().all(|id| serving.contains(&id))),
-            };
-            if !is_served {
-                warnings.push(format!(
+                .any(|level| level.iter().all(|id| serving.contains(&id))),
+        };
+        if !is_served {
+            warnings.push(format!(
                     "no fence device can fence {name}: if it is lost, its resources wait until an operator confirms that it is off"
                 ));
-            }
         }
-        warnings
     }
+    warnings
 }

@@ -1,11 +1,17 @@
 //! This member's own record of fencings, beyond the shared state.
 
 use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fence, NotFencedReason, Notes};
+use super::{Fence, FenceState, NotFencedReason, Notes};
+use crate::shared::SharedState;
+use crate::sync::context::Context;
+use crate::sync::message::InFlight;
 use crate::{Instant, NodeId};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -29,5 +35,69 @@ impl Fencings {
             late,
             ..Self::default()
         }
+    }
+
+    /// Updates when the targets of fencings were last heard from outside the ring.
+    pub(crate) fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
+        for (target, fence) in &mut self.own {
+            fence.called = last(*target);
+        }
+    }
+
+    /// Notes since when nodes have been off the ring, as the ring changes from the nodes `before` to `members`.
+    pub(crate) fn note_lost(&mut self, now: Instant, before: Vec<NodeId>, members: &[NodeId]) {
+        for node in before {
+            self.lost_since.entry(node).or_insert(now);
+        }
+        self.lost_since.retain(|node, _| !members.contains(node));
+    }
+
+    /// Nodes that should be fenced but aren't, with the reason.
+    pub(crate) fn unfenced(
+        &self,
+        cx: &Context,
+        shared: &SharedState,
+    ) -> impl Iterator<Item = (NodeId, String)> {
+        let failed = shared.unfenced.iter();
+        let tried_again = failed
+            .filter(|(node, _)| !self.spared.contains_key(node) && !cx.hears(**node))
+            .map(|(node, failed)| (*node, format!("{}; retrying", failed.why)));
+        let not_tried = self.spared.iter().map(|(node, reason)| {
+            let failed = shared
+                .unfenced
+                .get(node)
+                .filter(|_| *reason == NotFencedReason::Later);
+            let why = failed.map_or_else(|| reason.to_string(), |failed| failed.why.clone());
+            (*node, why)
+        });
+        let failing = self.notes.failures.iter();
+        let failing = failing
+            .filter(|(node, _)| {
+                !self.spared.contains_key(node) && !shared.unfenced.contains_key(node)
+            })
+            .map(|(node, why)| (*node, format!("{why}; retrying")));
+        not_tried.chain(tried_again).chain(failing)
+    }
+
+    /// Returns when a fencing needs attention next.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let times = self.own.values().filter_map(|fence| match fence.state {
+            FenceState::Waiting(until)
+            | FenceState::Asking(_, until)
+            | FenceState::Watching(until) => Some(until),
+            // Each visit of the token looks at these.
+            FenceState::Proving(_) | FenceState::Resetting(_) | FenceState::Over { .. } => None,
+        });
+        times.min()
+    }
+
+    /// Ids of this node's fencings in progress.
+    pub(crate) fn in_flight(&self) -> impl Iterator<Item = (u64, InFlight)> {
+        self.own.values().map(|fence| (fence.id.0, None))
+    }
+
+    /// Forgets a fencing of this node whose result the members have received.
+    pub(crate) fn forget(&mut self, attempt: u64) {
+        self.own.retain(|_, fence| fence.id.0 != attempt);
     }
 }

@@ -4,22 +4,15 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::super::Manager;
 use super::super::device::{self, Device};
-use super::{Fence, FenceSequence, FenceState};
+use super::{Fence, FenceSequence, FenceState, Fencer};
 use crate::NodeId;
 use crate::sync::message::Message;
 
-impl Manager {
-    /// Returns true if this node is asking fence devices.
-    #[must_use]
-    pub fn is_fencing(&self) -> bool {
-        !self.fencing.own.is_empty()
-    }
-
+impl Fencer<'_> {
     /// Reports which supplies this node's fencings have switched off.
     pub(super) fn report_supplies(&mut self) {
-        if !self.is_greeted() {
+        if !self.cx.is_greeted() {
             return;
         }
         let mut messages = Vec::new();
@@ -32,28 +25,19 @@ impl Manager {
             }
         }
         for message in &messages {
-            self.send(message);
-        }
-    }
-
-    /// Handles a member's report of supplies that it has switched off.
-    pub(crate) fn on_supplies(&mut self, from: NodeId, target: NodeId, off: Vec<String>) {
-        if off.is_empty() {
-            self.shared.supplies.remove(&target);
-        } else {
-            self.shared.supplies.insert(target, (from, off));
+            self.out.send(message);
         }
     }
 
     /// Restores supplies that a departed member left off, if the node is back. Otherwise the node is fenced again anyway.
     pub(super) fn restore_supplies(&mut self) {
-        if self.shared.supplies.is_empty() || !self.is_settled() {
+        if self.shared.supplies.is_empty() || !self.cx.is_settled() {
             return;
         }
-        let members = self.members().to_vec();
+        let members = self.cx.members().to_vec();
         let left = self.shared.supplies.iter().filter(|(target, (by, _))| {
             let is_begun = self.fencing.own.contains_key(target);
-            members.contains(target) && !is_begun && (*by == self.me || !members.contains(by))
+            members.contains(target) && !is_begun && (*by == self.cx.me || !members.contains(by))
         });
         let left: Vec<_> = left
             .map(|(target, (_, off))| (*target, off.clone()))
@@ -61,7 +45,7 @@ impl Manager {
         for (target, off) in left {
             let devices = self.devices_for(&members, &off);
             let can = |node: &&NodeId| devices.iter().all(|device| device.users.contains(node));
-            if !devices.is_empty() && members.iter().find(can) == Some(&self.me) {
+            if !devices.is_empty() && members.iter().find(can) == Some(&self.cx.me) {
                 let name = self
                     .shared
                     .nodes
@@ -72,12 +56,12 @@ impl Manager {
                     id: self.local.next_attempt(),
                     step: None,
                     heard: true,
-                    begun: self.now,
+                    begun: self.cx.now,
                     restarted: false,
                     called: None,
                     reported_off: off,
                     sequence: FenceSequence::restoring(&name.unwrap_or_default(), devices, timeout),
-                    state: FenceState::Waiting(self.now),
+                    state: FenceState::Waiting(self.cx.now),
                 };
                 self.fencing.own.insert(target, fence);
                 self.continue_fencing(target);

@@ -13,15 +13,20 @@ use core::time::Duration;
 use ringwright_totem::ring::Visits;
 use serde::{Deserialize, Serialize};
 
-use super::{FenceState, NotFenced, STILL_HEARD};
+use super::{FenceState, Fencer, NotFenced, STILL_HEARD, may_fence_online};
 use crate::config::{intent, options};
 use crate::io::{Event, Output, Settings};
-use crate::lease::wait_of;
+use crate::lease::terms::Terms;
+use crate::lease::vouch::Vouching;
+use crate::lease::{Leases, wait_of};
 use crate::local::Job;
 use crate::resource::{Action, ExitCode, Operation, Outcome, WatchdogLease};
-use crate::shared::status::Presence;
+use crate::shared::SharedState;
+use crate::shared::status::{NodeStatus, Presence};
+use crate::sync::context::Context;
 use crate::sync::message::Message;
-use crate::{Instant, Manager, NodeId};
+use crate::sync::outbox::Effects;
+use crate::{Instant, NodeId};
 
 /// The lease is only renewed by at least this much.
 const RENEWAL_MIN: Duration = Duration::from_millis(500);
@@ -67,6 +72,167 @@ impl Watchdog {
     pub(crate) fn is_armed(&self) -> bool {
         self.lease.is_some()
     }
+
+    /// Returns the time that the option sets. It is raised to what this node's timers need: the ring must be able to lose two nodes in a
+    /// row before the feeding ends, and a feeding that was allowed may happen a whole timeout later.
+    fn configured_promise(&self, shared: &SharedState, late: Duration) -> Option<Duration> {
+        let timeout = self.timeout.unwrap_or_default();
+        let least = Duration::from_secs(((late + timeout) * 2).as_secs() + 1);
+        Some(options::watchdog(&shared.base)?.max(least))
+    }
+
+    /// The services here that another node would start only after fencing.
+    fn guarded(&self, cx: &Context, shared: &SharedState) -> impl Iterator<Item = &str> {
+        let services = self.services.iter().map(String::as_str);
+        // The earlier process may not have stored its last configuration.
+        let may_be_configured =
+            |id: &str| cx.ring.last_quorate == 0 && shared.base.primitive(id).is_none();
+        services.filter(move |id| intent::needs_fencing(&shared.base, id) || may_be_configured(id))
+    }
+
+    fn has_guarded(&self, cx: &Context, shared: &SharedState) -> bool {
+        self.guarded(cx, shared).next().is_some()
+    }
+
+    /// Returns until when the host may feed its watchdog if it runs services; `None` if it has promised nothing.
+    fn feeds_until(&self, leases: &Leases) -> Option<Instant> {
+        let Watchdog {
+            timeout,
+            kept,
+            since,
+            is_resetting,
+            ..
+        } = *self;
+        if is_resetting {
+            return Some(Instant::ZERO);
+        }
+        let lease = kept?.saturating_sub(timeout? * 2);
+        Some(
+            leases
+                .until(lease)
+                .max(since.map(|at| at + lease))
+                .unwrap_or(Instant::ZERO),
+        )
+    }
+
+    /// Returns true if the host keeps its promise even if this job starts a service now.
+    pub(crate) fn may_start_service(
+        &self,
+        cx: &Context,
+        shared: &SharedState,
+        leases: &Leases,
+        job: &Job,
+    ) -> bool {
+        !intent::needs_fencing(&shared.base, &job.action.resource)
+            || self.feeds_until(leases).is_none_or(|until| cx.now < until)
+    }
+
+    /// An agent begins an action.
+    pub(crate) fn guard_service(&mut self, action: &Action) {
+        let starts = matches!(
+            action.operation,
+            Operation::Start | Operation::MigrateFrom | Operation::Promote
+        );
+        if starts && action.lease.is_none() && action.agent.starts_something() {
+            self.services.insert(action.resource.clone());
+        }
+    }
+
+    /// An agent has ended an action.
+    pub(crate) fn note_service(
+        &mut self,
+        cx: &Context,
+        shared: &SharedState,
+        terms: &Terms,
+        job: &Job,
+        outcome: &Outcome,
+    ) {
+        let action = &job.action;
+        let has_ended = outcome.execution.op_status() == 0;
+        let is_gone = match action.operation {
+            Operation::Stop | Operation::MigrateTo => {
+                has_ended && matches!(outcome.code, ExitCode::Ok | ExitCode::NotRunning)
+            }
+            _ => action.is_probe() && has_ended && outcome.code == ExitCode::NotRunning,
+        };
+        let expires =
+            shared.needs_lease(&action.resource) && !terms.unleased.contains(&action.resource);
+        if is_gone || action.lease.is_some() && outcome.runs() {
+            self.services.remove(&action.resource);
+        } else if action.is_probe() && outcome.runs() && action.agent.starts_something() && !expires
+        {
+            if !self.has_guarded(cx, shared) {
+                // It was started outside the cluster, perhaps at boot. A host that has no quorum yet gets the time to stop it.
+                self.since = Some(cx.now);
+            }
+            self.services.insert(action.resource.clone());
+        }
+    }
+
+    /// Keeps a longer promise than before, or none, once all members of a quorate ring know of it. Call this with new evidence.
+    pub(crate) fn loosen_promise(&mut self, cx: &Context, own: &NodeStatus, visits: Visits) {
+        let mut delivered = self.delivered.iter().zip(visits.spread);
+        if delivered.any(|(delivered, spread)| *delivered < spread) && cx.is_quorate() {
+            self.kept = own.watchdog;
+        }
+    }
+
+    /// A member asks an online node to reset its host. All members check again that there is a reason.
+    pub(crate) fn on_reset_request(
+        &mut self,
+        cx: &Context,
+        shared: &mut SharedState,
+        own: &mut NodeStatus,
+        out: &mut Effects,
+        target: NodeId,
+    ) {
+        let is_justified = cx.is_quorate() && may_fence_online(shared, target);
+        let Some(status) = shared.nodes.get_mut(&target).filter(|_| is_justified) else {
+            return;
+        };
+        status.is_resetting = true;
+        if target == cx.me {
+            (own.is_resetting, self.is_resetting) = (true, true);
+            out.event(Event::Resets);
+        }
+    }
+
+    /// Describes why watchdogs don't fence as the option says.
+    pub(crate) fn warnings(
+        &self,
+        shared: &SharedState,
+        vouching: &Vouching,
+        late: Duration,
+    ) -> Vec<String> {
+        let (Some(configured), Some(promise)) = (
+            options::watchdog(&shared.base),
+            self.configured_promise(shared, late),
+        ) else {
+            return Vec::new();
+        };
+        if !vouching.is_possible() {
+            let why = "two partitions could both have quorum (two_node, a quorum device, last_man_standing or changed votes)";
+            return alloc::vec![format!("stonith-watchdog-timeout fences no node: {why}")];
+        }
+        let members = shared
+            .nodes
+            .values()
+            .filter(|status| status.presence == Presence::Member);
+        let unarmed = members.filter(|status| status.watchdog.is_none()).map(|status| {
+            format!(
+                "{} has no armed watchdog (resources.watchdog_device in corosync.conf): if it is lost, only a fence device or an operator \
+                 frees its resources",
+                status.name
+            )
+        });
+        let (configured, promise) = (configured.as_secs(), promise.as_secs());
+        let raised = (configured < promise).then(|| {
+            format!(
+                "stonith-watchdog-timeout={configured}s: {promise} s apply, the safe minimum here"
+            )
+        });
+        unarmed.chain(raised).collect()
+    }
 }
 
 /// A fencing that waits for the target's watchdog.
@@ -78,116 +244,41 @@ pub(super) struct Resetting {
     pub(super) asked: Option<Instant>,
 }
 
-impl Manager {
-    /// Returns the time that the option sets. It is raised to what this node's timers need: the ring must be able to lose two nodes in a
-    /// row before the feeding ends, and a feeding that was allowed may happen a whole timeout later.
-    fn configured_promise(&self) -> Option<Duration> {
-        let timeout = self.watchdog.timeout.unwrap_or_default();
-        let least = Duration::from_secs(((self.fencing.late + timeout) * 2).as_secs() + 1);
-        Some(options::watchdog(&self.shared.base)?.max(least))
-    }
+/// States this node's promise, and keeps the executor's lease on the watchdog up to date.
+pub(crate) struct WatchdogHandler<'a> {
+    /// This node, the time and the membership.
+    pub(crate) cx: &'a Context,
+    /// The configuration, and the promise that the members know.
+    pub(crate) shared: &'a SharedState,
+    /// This node's evidence of quorum.
+    pub(crate) leases: &'a Leases,
+    /// Tells whether a majority excludes another quorate ring.
+    pub(crate) vouching: &'a Vouching,
+    /// Time that corosync takes to declare a lost node failed.
+    pub(crate) late: Duration,
+    /// True if this node is leaving.
+    pub(crate) is_leaving: bool,
+    /// This node's status, which carries its promise.
+    pub(crate) own: &'a mut NodeStatus,
+    /// This node's watchdog.
+    pub(crate) watchdog: &'a mut Watchdog,
+    /// Takes the promise and the lease.
+    pub(crate) out: &'a mut Effects,
+}
 
-    /// Returns the promise that this node should make now.
-    fn wanted_promise(&self) -> Option<Duration> {
-        self.watchdog.timeout?;
-        let promise = self.configured_promise()?;
-        let stays = |id| intent::is_unmanaged(&self.shared.base, id);
-        let leaves_services = self.is_leaving() && self.has_guarded() && self.guarded().all(stays);
-        (self.vouching.is_possible() && !leaves_services).then_some(promise)
-    }
-
-    /// The services here that another node would start only after fencing.
-    fn guarded(&self) -> impl Iterator<Item = &str> {
-        let services = self.watchdog.services.iter().map(String::as_str);
-        // The earlier process may not have stored its last configuration.
-        let may_be_configured =
-            |id: &str| self.ring.last_quorate == 0 && self.shared.base.primitive(id).is_none();
-        services
-            .filter(move |id| intent::needs_fencing(&self.shared.base, id) || may_be_configured(id))
-    }
-
-    fn has_guarded(&self) -> bool {
-        self.guarded().next().is_some()
-    }
-
-    /// Returns until when the host may feed its watchdog if it runs services; `None` if it has promised nothing.
-    fn feeds_until(&self) -> Option<Instant> {
-        let Watchdog {
-            timeout,
-            kept,
-            since,
-            is_resetting,
-            ..
-        } = self.watchdog;
-        if is_resetting {
-            return Some(Instant::ZERO);
-        }
-        let lease = kept?.saturating_sub(timeout? * 2);
-        Some(
-            self.leases
-                .until(lease)
-                .max(since.map(|at| at + lease))
-                .unwrap_or(Instant::ZERO),
-        )
-    }
-
-    /// Returns true if the host keeps its promise even if this job starts a service now.
-    pub(crate) fn may_start_service(&self, job: &Job) -> bool {
-        !intent::needs_fencing(&self.shared.base, &job.action.resource)
-            || self.feeds_until().is_none_or(|until| self.now < until)
-    }
-
-    /// An agent begins an action.
-    pub(crate) fn guard_service(&mut self, action: &Action) {
-        let starts = matches!(
-            action.operation,
-            Operation::Start | Operation::MigrateFrom | Operation::Promote
-        );
-        if starts && action.lease.is_none() && action.agent.starts_something() {
-            self.watchdog.services.insert(action.resource.clone());
-        }
-    }
-
-    /// An agent has ended an action.
-    pub(crate) fn note_service(&mut self, job: &Job, outcome: &Outcome) {
-        let action = &job.action;
-        let has_ended = outcome.execution.op_status() == 0;
-        let is_gone = match action.operation {
-            Operation::Stop | Operation::MigrateTo => {
-                has_ended && matches!(outcome.code, ExitCode::Ok | ExitCode::NotRunning)
-            }
-            _ => action.is_probe() && has_ended && outcome.code == ExitCode::NotRunning,
-        };
-        let expires =
-            self.needs_lease(&action.resource) && !self.terms.unleased.contains(&action.resource);
-        if is_gone || action.lease.is_some() && outcome.runs() {
-            self.watchdog.services.remove(&action.resource);
-        } else if action.is_probe() && outcome.runs() && action.agent.starts_something() && !expires
-        {
-            if !self.has_guarded() {
-                // It was started outside the cluster, perhaps at boot. A host that has no quorum yet gets the time to stop it.
-                self.watchdog.since = Some(self.now);
-            }
-            self.watchdog.services.insert(action.resource.clone());
-        }
-    }
-
-    /// Keeps a longer promise than before, or none, once all members of a quorate ring know of it. Call this with new evidence.
-    pub(crate) fn loosen_promise(&mut self, visits: Visits) {
-        let mut delivered = self.watchdog.delivered.iter().zip(visits.spread);
-        if delivered.any(|(delivered, spread)| *delivered < spread) && self.is_quorate() {
-            self.watchdog.kept = self.own.watchdog;
-        }
-    }
-
+impl WatchdogHandler<'_> {
     /// States this node's promise if it has changed, and renews the executor's lease.
-    pub(crate) fn update_watchdog(&mut self) {
+    pub(crate) fn update(&mut self) {
         if self.watchdog.timeout.is_none() {
             return;
         }
         self.state_promise();
-        let is_guarding = self.watchdog.is_resetting || self.has_guarded();
-        let until = self.feeds_until().filter(|_| is_guarding);
+        let is_guarding =
+            self.watchdog.is_resetting || self.watchdog.has_guarded(self.cx, self.shared);
+        let until = self
+            .watchdog
+            .feeds_until(self.leases)
+            .filter(|_| is_guarding);
         let (promise, services) = (
             self.watchdog.kept.unwrap_or_default(),
             &self.watchdog.services,
@@ -210,8 +301,7 @@ impl Manager {
                 promise,
                 services,
             });
-            self.outputs
-                .push_back(Output::Watchdog(self.watchdog.lease.clone()));
+            self.out.push(Output::Watchdog(self.watchdog.lease.clone()));
         }
     }
 
@@ -219,10 +309,10 @@ impl Manager {
         let known = self
             .shared
             .nodes
-            .get(&self.me)
+            .get(&self.cx.me)
             .map(|status| status.watchdog);
         // One promise is under way at a time.
-        if !self.is_settled() || known != Some(self.own.watchdog) {
+        if !self.cx.is_settled() || known != Some(self.own.watchdog) {
             self.watchdog.delivered = None;
             return;
         }
@@ -231,53 +321,31 @@ impl Manager {
             self.watchdog.delivered = self
                 .watchdog
                 .delivered
-                .or(Some(self.now))
-                .filter(|_| self.is_quorate());
+                .or(Some(self.cx.now))
+                .filter(|_| self.cx.is_quorate());
             return;
         }
         if self.watchdog.kept.is_none() {
-            self.watchdog.since = Some(self.now);
+            self.watchdog.since = Some(self.cx.now);
         }
         self.watchdog.kept = self.watchdog.kept.into_iter().chain(wanted).min();
         (self.own.watchdog, self.watchdog.delivered) = (wanted, None);
-        self.send(&Message::Watchdog(wanted));
+        self.out.send(&Message::Watchdog(wanted));
     }
 
-    /// A member has stated its promise.
-    pub(crate) fn on_watchdog(&mut self, from: NodeId, promise: Option<Duration>) {
-        if let Some(status) = self.shared.nodes.get_mut(&from) {
-            status.watchdog = promise;
-        }
+    /// Returns the promise that this node should make now.
+    fn wanted_promise(&self) -> Option<Duration> {
+        self.watchdog.timeout?;
+        let promise = self.watchdog.configured_promise(self.shared, self.late)?;
+        let stays = |id| intent::is_unmanaged(&self.shared.base, id);
+        let leaves_services = self.is_leaving
+            && self.watchdog.has_guarded(self.cx, self.shared)
+            && self.watchdog.guarded(self.cx, self.shared).all(stays);
+        (self.vouching.is_possible() && !leaves_services).then_some(promise)
     }
+}
 
-    /// A member asks an online node to reset its host. All members check again that there is a reason.
-    pub(crate) fn on_reset_request(&mut self, target: NodeId) {
-        let is_justified = self.is_quorate() && self.may_fence_online(target);
-        let Some(status) = self.shared.nodes.get_mut(&target).filter(|_| is_justified) else {
-            return;
-        };
-        status.is_resetting = true;
-        if target == self.me {
-            (self.own.is_resetting, self.watchdog.is_resetting) = (true, true);
-            self.event(Event::Resets);
-        }
-    }
-
-    /// Counts nodes as fenced that were asked to reset themselves, and are back sooner than they had promised.
-    pub(crate) fn note_resets(&mut self, restarted: &[NodeId], by: NodeId) {
-        for &node in restarted {
-            if self
-                .shared
-                .nodes
-                .get(&node)
-                .is_some_and(|status| status.is_resetting)
-            {
-                self.shared.fenced(node);
-                self.note_end(node, by, None);
-            }
-        }
-    }
-
+impl Fencer<'_> {
     /// Returns a node's promise, or why its watchdog can't be relied on.
     fn promise_of(&self, target: NodeId) -> Result<Duration, &'static str> {
         if !self.vouching.is_possible() {
@@ -309,17 +377,17 @@ impl Manager {
                 }));
             }
         };
-        if !self.hears(target) {
+        if !self.cx.hears(target) {
             wait.asked = None;
             let reset = self.others.silent_since(target) + wait_of(promise);
-            let evidence = self.leases.evidence_of(self.ring.id);
-            if self.vouching.is_majority(&self.ring.members)
+            let evidence = self.leases.evidence_of(self.cx.ring.id);
+            if self.vouching.is_majority(&self.cx.ring.members)
                 && evidence.is_some_and(|at| at >= reset)
             {
                 return over(Ok(()));
             }
         } else if let Some(asked) = wait.asked {
-            if self.now >= asked + promise {
+            if self.cx.now >= asked + promise {
                 return over(Err(NotFenced {
                     why: STILL_HEARD.to_string(),
                     nobody: false,
@@ -332,46 +400,13 @@ impl Manager {
             .is_some_and(|status| status.is_resetting)
         {
             // It is back on the ring. Its manager will tell whether it was reset.
-            wait.asked = Some(self.now);
-        } else if !self.may_fence_online(target) {
+            wait.asked = Some(self.cx.now);
+        } else if !may_fence_online(self.shared, target) {
             return over(Err(wait.devices));
-        } else if self.is_quorate() {
-            wait.asked = Some(self.now);
-            self.send(&Message::Reset { target });
+        } else if self.cx.is_quorate() {
+            wait.asked = Some(self.cx.now);
+            self.out.send(&Message::Reset { target });
         }
         FenceState::Resetting(wait)
-    }
-
-    /// Describes why watchdogs don't fence as the option says.
-    pub(crate) fn watchdog_warnings(&self) -> Vec<String> {
-        let (Some(configured), Some(promise)) = (
-            options::watchdog(&self.shared.base),
-            self.configured_promise(),
-        ) else {
-            return Vec::new();
-        };
-        if !self.vouching.is_possible() {
-            let why = "two partitions could both have quorum (two_node, a quorum device, last_man_standing or changed votes)";
-            return alloc::vec![format!("stonith-watchdog-timeout fences no node: {why}")];
-        }
-        let members = self
-            .shared
-            .nodes
-            .values()
-            .filter(|status| status.presence == Presence::Member);
-        let unarmed = members.filter(|status| status.watchdog.is_none()).map(|status| {
-            format!(
-                "{} has no armed watchdog (resources.watchdog_device in corosync.conf): if it is lost, only a fence device or an operator \
-                 frees its resources",
-                status.name
-            )
-        });
-        let (configured, promise) = (configured.as_secs(), promise.as_secs());
-        let raised = (configured < promise).then(|| {
-            format!(
-                "stonith-watchdog-timeout={configured}s: {promise} s apply, the safe minimum here"
-            )
-        });
-        unarmed.chain(raised).collect()
     }
 }

@@ -13,7 +13,6 @@ use ringwright_cib::primitive::{base_id, primitives, value};
 use ringwright_cib::{Cib, Constraint, INFINITY, Location, Primitive};
 use ringwright_placement::{Options, Placement, Role, Verb, place};
 
-use crate::Manager;
 use crate::config::owners::floating;
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
@@ -152,22 +151,18 @@ fn lost<'a>(one: &'a Placement, other: &Placement) -> BTreeSet<&'a str> {
         .collect()
 }
 
-impl Manager {
-    /// Returns [`Manager::cib_to_show`] with the bans that keep addresses off broken interfaces. Their ids begin with [`UNPLUGGED_BAN`].
-    #[must_use]
-    pub fn cib_to_place(&self) -> Cib {
-        let cib = self.cib_to_show();
-        if unplugged(&self.shared, &cib).is_empty() {
-            return cib;
-        }
-        let options = Options {
-            now: i64::try_from(self.shared.now).ok(),
-            ..Options::default()
-        };
-        let placed = place(&cib, &options).ok();
-        let banned = placed.and_then(|placed| place_without(&self.shared, &cib, &placed, &options));
-        banned.map_or(cib, |(banned, _)| banned)
+/// Adds the bans that keep addresses off broken interfaces to the input for placement.
+pub(crate) fn with_bans(shared: &SharedState, cib: Cib) -> Cib {
+    if unplugged(shared, &cib).is_empty() {
+        return cib;
     }
+    let options = Options {
+        now: i64::try_from(shared.now).ok(),
+        ..Options::default()
+    };
+    let placed = place(&cib, &options).ok();
+    let banned = placed.and_then(|placed| place_without(shared, &cib, &placed, &options));
+    banned.map_or(cib, |(banned, _)| banned)
 }
 
 /// Warnings of addresses that a node can't serve.

@@ -13,14 +13,22 @@ use ringwright_cib::value::TIME_MAX;
 use ringwright_totem::ring::{Conditions, Visits};
 use serde::{Deserialize, Serialize};
 
+use super::Leases;
 use super::option::configured_lease;
+use super::others::Others;
 use super::timers::Lengths;
+use super::vouch::Vouching;
 use crate::config::options::has_leases;
 use crate::graph::{Graph, Work};
+use crate::local::Local;
 use crate::resource::Operation;
 use crate::shared::SharedState;
+use crate::shared::history::History;
+use crate::shared::status::NodeStatus;
+use crate::sync::context::Context;
 use crate::sync::message::{Hello, LeaseTerms, Message};
-use crate::{Instant, Manager, NodeId};
+use crate::sync::outbox::Effects;
+use crate::{Instant, NodeId};
 
 /// How far the terms that this node stated last have got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,6 +115,33 @@ impl Terms {
     pub(crate) fn outage(&self) -> Duration {
         self.lengths.needed(self.conditions, false)
     }
+
+    /// The length that this node gives to its leases; `None` if addresses are held until they are stopped.
+    pub(crate) fn hold_lease(&self, shared: &SharedState, leases: &Leases) -> Option<Duration> {
+        // After leases are switched off, they are renewed until their addresses have been started without them.
+        let is_needed = has_leases(&shared.base) || leases.is_holding();
+        is_needed.then_some(self.in_force)
+    }
+
+    /// Returns how long a datagram may wait behind the ring's messages, so that vouchers still come in time; `None` without leases.
+    /// A holder asks when half of its lease is left, and both its request and the answer may wait.
+    pub(crate) fn queueing_max(&self) -> Option<Duration> {
+        self.shortest.map(|lease| lease / 4)
+    }
+
+    /// A member has stated its terms. That counts at once, whether or not the members have settled.
+    pub(crate) fn on_stated(
+        &mut self,
+        cx: &Context,
+        others: &mut Others,
+        from: NodeId,
+        stated: &LeaseTerms,
+    ) {
+        if from == cx.me && *stated == self.stated && self.spread == Spread::Sent {
+            self.spread = Spread::Delivered(cx.now);
+        }
+        others.on_terms(cx.now, from, stated);
+    }
 }
 
 impl SharedState {
@@ -125,45 +160,90 @@ impl SharedState {
             .lease_promised
             .max(terms.promise.unwrap_or_default().min(TIME_MAX));
     }
-}
 
-impl Manager {
-    /// The length that this node gives to its leases; `None` if addresses are held until they are stopped.
-    #[must_use]
-    pub fn hold_lease(&self) -> Option<Duration> {
-        // After leases are switched off, they are renewed until their addresses have been started without them.
-        let is_needed = has_leases(&self.shared.base) || self.leases.is_holding();
-        is_needed.then_some(self.terms.in_force)
+    /// The longest lease of any member; `None` if addresses are held until they are stopped.
+    pub(crate) fn members_lease(&self) -> Option<Duration> {
+        super::option::lease(&self.base, self.lease, self.lease_min)
     }
 
     /// Returns the longest lease that a node may hold which hasn't promised a length.
     pub(crate) fn longest_lease(&self) -> Duration {
-        let shared = &self.shared;
-        let configured = configured_lease(&shared.base).unwrap_or_default();
-        shared.lease.max(shared.lease_promised).max(configured)
+        let configured = configured_lease(&self.base).unwrap_or_default();
+        self.lease.max(self.lease_promised).max(configured)
     }
 
+    /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
+    /// fence devices. They need a [patient](ringwright_totem::ring::Mode) ring.
+    pub(crate) fn has_services(&self, own: &NodeStatus) -> bool {
+        let (base, found) = (&self.base, self.base.dependents());
+        // A deleted service runs until it is stopped.
+        let is_service = |(id, it): (&String, &History)| {
+            !it.agent.is_address()
+                && it.agent.starts_something()
+                && !found.leased.contains(base_id(id))
+                && it.may_hold()
+        };
+        found.has_services
+            || own.resources.iter().any(is_service)
+            || !found.leased.is_empty() && !has_leases(base)
+    }
+}
+
+/// Moves this node's terms towards what it needs, and states them to the members.
+pub(crate) struct TermsHandler<'a> {
+    /// This node, the time and the membership.
+    pub(crate) cx: &'a Context,
+    /// The configuration, and the lengths that the members assume.
+    pub(crate) shared: &'a SharedState,
+    /// The histories of this node's resources.
+    pub(crate) own: &'a NodeStatus,
+    /// This node's jobs, which may wait for a lease.
+    pub(crate) local: &'a Local,
+    /// The promises of the other nodes.
+    pub(crate) others: &'a Others,
+    /// Tells whether the other members can vouch for this node.
+    pub(crate) vouching: &'a Vouching,
+    /// Resources that will be started on a lease again.
+    pub(crate) suspended: &'a BTreeSet<String>,
+    /// True while a transition is being carried out.
+    pub(crate) in_transition: bool,
+    /// This node's leases. Only the time at which leftovers end is changed.
+    pub(crate) leases: &'a mut Leases,
+    /// This node's terms.
+    pub(crate) terms: &'a mut Terms,
+    /// Takes the statements.
+    pub(crate) out: &'a mut Effects,
+}
+
+impl TermsHandler<'_> {
     /// Returns the length that this node's leases should have now.
     fn needed_length(&self) -> Duration {
-        if let Some(configured) = configured_lease(&self.shared.base).and(self.lease()) {
+        if let Some(configured) =
+            configured_lease(&self.shared.base).and(self.shared.members_lease())
+        {
             return rounded_up(configured);
         }
         let Terms {
             lengths,
             conditions,
             ..
-        } = &self.terms;
+        } = &*self.terms;
         let others = |nodes: &[NodeId]| -> BTreeSet<NodeId> {
-            nodes.iter().copied().filter(|it| *it != self.me).collect()
+            nodes
+                .iter()
+                .copied()
+                .filter(|it| *it != self.cx.me)
+                .collect()
         };
-        let on_ring = others(&self.ring.members);
+        let on_ring = others(&self.cx.ring.members);
         let is_needed = self.vouching.is_possible() && !self.vouching.is_majority(&on_ring);
         if on_ring.is_empty() || is_needed {
             // The others couldn't take over anyway, and a node that returns may run corosync, which doesn't vouch.
             return rounded_up(lengths.limit);
         }
         // A service would be restarted whenever its address disappears for a moment.
-        let is_vouched = self.vouching.is_majority(&others(self.members())) && !self.has_services();
+        let is_vouched = self.vouching.is_majority(&others(self.cx.members()))
+            && !self.shared.has_services(self.own);
         rounded_up(lengths.needed(*conditions, is_vouched))
     }
 
@@ -175,10 +255,10 @@ impl Manager {
             let Work::Agent { node, action, .. } = &step.work else {
                 continue;
             };
-            if *node != self.me || action.operation != Operation::Start {
+            if *node != self.cx.me || action.operation != Operation::Start {
                 continue;
             }
-            if self.needs_lease(&action.resource) {
+            if self.shared.needs_lease(&action.resource) {
                 self.terms.expects_lease = true;
             } else if action.agent.is_address() {
                 self.terms.unleased.insert(action.resource.clone());
@@ -191,7 +271,7 @@ impl Manager {
         if !self.may_state_terms() {
             return;
         }
-        let terms = &mut self.terms;
+        let terms = &mut *self.terms;
         if matches!(terms.spread, Spread::Delivered(at) if visits.spread > Some(at)) {
             terms.spread = Spread::Known;
         }
@@ -202,21 +282,21 @@ impl Manager {
             }
         }
         self.state_terms();
-        let Terms { stated, .. } = &self.terms;
+        let Terms { stated, .. } = &*self.terms;
         let is_awaited =
             stated.holds && !self.terms.may_hold || stated.unleased != self.terms.may_keep;
         if is_awaited
             && matches!(self.terms.spread, Spread::Delivered(_))
-            && self.next_message().is_none()
+            && self.out.outbox.front().is_none()
         {
             // An idle ring holds its token, which would delay the proof that all members have the terms. A message releases it.
-            self.send(&Message::Lease(self.terms.stated.clone()));
+            self.out.send(&Message::Lease(self.terms.stated.clone()));
         }
     }
 
     /// Returns true if the members that hear this node's terms now include a member of each ring that may act later.
     fn may_state_terms(&self) -> bool {
-        self.is_quorate() || self.is_settled() && self.ignores_quorum()
+        self.cx.is_quorate() || self.cx.is_settled() && self.shared.base.frequent().ignores_quorum
     }
 
     /// Moves the terms towards what this node needs, and tells the members if the terms change.
@@ -225,7 +305,7 @@ impl Manager {
         if self.terms.spread == Spread::Sent || !self.may_state_terms() {
             return;
         }
-        self.leases.leftovers_end = self.others.leftovers_end(self.longest_lease());
+        self.leases.leftovers_end = self.others.leftovers_end(self.shared.longest_lease());
         let (needed, stated) = (self.needed_length(), &self.terms.stated);
         let allowed = match stated.promise.unwrap_or(stated.limit) {
             allowed if self.terms.spread == Spread::Known => allowed,
@@ -242,14 +322,14 @@ impl Manager {
         let holds = self.leases.is_holding()
             || !self.leases.end_within(Duration::ZERO)
             || !self.suspended.is_empty()
-            || self.terms.expects_lease && self.planning.transition.is_some()
+            || self.terms.expects_lease && self.in_transition
             || self.local.awaits_lease();
         if (limit, promise, holds) == (stated.limit, stated.promise, stated.holds)
             && !self.must_state_unleased()
         {
             return;
         }
-        let terms = &mut self.terms;
+        let terms = &mut *self.terms;
         terms.may_hold &= holds;
         terms.may_keep.retain(|id| terms.unleased.contains(id));
         terms.stated = LeaseTerms {
@@ -259,41 +339,36 @@ impl Manager {
             unleased: terms.unleased.clone(),
         };
         terms.spread = Spread::Sent;
-        self.send(&Message::Lease(self.terms.stated.clone()));
+        self.out.send(&Message::Lease(self.terms.stated.clone()));
     }
 
     /// Returns true if the members have to hear now of a change in what this node may hold without a lease.
     fn must_state_unleased(&self) -> bool {
         let Terms {
             unleased, stated, ..
-        } = &self.terms;
+        } = &*self.terms;
         // Each statement lists all resources. So stops are stated together when the transition ends, unless a start could depend on it.
-        let is_urgent = |id: &String| self.planning.transition.is_none() || self.needs_lease(id);
+        let is_urgent = |id: &String| !self.in_transition || self.shared.needs_lease(id);
         !unleased.is_subset(&stated.unleased) || stated.unleased.difference(unleased).any(is_urgent)
-    }
-
-    /// Returns how long a datagram may wait behind the ring's messages, so that vouchers still come in time; `None` without leases.
-    /// A holder asks when half of its lease is left, and both its request and the answer may wait.
-    #[must_use]
-    pub fn queueing_max(&self) -> Option<Duration> {
-        self.terms.shortest.map(|lease| lease / 4)
     }
 
     /// Follows the members' promises: shorter ones at once, and longer ones when they are in force.
     pub(crate) fn note_shortest_lease(&mut self, visits: Visits) {
-        if !self.is_settled() {
+        if !self.cx.is_settled() {
             return;
         }
-        let promised = self.others.shortest_promise(self.members());
+        let promised = self.others.shortest_promise(self.cx.members());
         let promised = promised.filter(|_| has_leases(&self.shared.base));
         let has_leased = !self.shared.base.dependents().leased.is_empty();
-        let stated = promised.or(self.hold_lease()).filter(|_| has_leased);
+        let stated = promised
+            .or(self.terms.hold_lease(self.shared, self.leases))
+            .filter(|_| has_leased);
         let Terms {
             shortest, rising, ..
-        } = &mut self.terms;
+        } = &mut *self.terms;
         match (*shortest, stated) {
             (Some(old), Some(new)) if new > old => {
-                let (since, length) = *rising.get_or_insert((self.now, new));
+                let (since, length) = *rising.get_or_insert((self.cx.now, new));
                 if visits.spread > Some(since) {
                     (*shortest, *rising) = (Some(length.min(new)), None);
                 }
@@ -309,41 +384,36 @@ impl Manager {
             histories.filter(|(id, history)| !history.may_hold() || self.leases.is_held(id));
         let probed: BTreeSet<_> = known.map(|(id, _)| base_id(id)).collect();
         let mut leased = self.shared.base.dependents().leased.iter();
-        leased.all(|id| probed.contains(&**id)) || self.now >= self.leases.leftovers_end
+        leased.all(|id| probed.contains(&**id)) || self.cx.now >= self.leases.leftovers_end
     }
+}
 
-    /// Takes note of what the members have said about leases in their introductions. All members do this as they settle.
-    pub(crate) fn adopt_terms(&mut self, hellos: &BTreeMap<NodeId, Hello>) {
-        let has_promised = |node| {
-            hellos
-                .get(node)
-                .is_some_and(|it| it.lease.promise.is_some())
-        };
-        if self
-            .shared
-            .nodes
-            .keys()
-            .chain(hellos.values().flat_map(|it| it.listed.keys()))
-            .all(has_promised)
-        {
-            // No node is left that may hold a lease of an earlier promise.
-            self.shared.lease_promised = Duration::ZERO;
-        }
-        for (node, hello) in hellos {
-            self.shared.raise_leases(&hello.lease);
-            self.shared.lease_min = self.shared.lease_min.max(hello.lease_min);
-            self.others.on_introduced(*node);
-            self.others.on_support(self.now, &hello.support);
-            self.others.on_absences(self.now, &hello.absences);
-        }
-        self.note_new_leases();
+/// Takes note of what the members have said about leases in their introductions. All members do this as they settle.
+pub(crate) fn adopt_terms(
+    cx: &Context,
+    shared: &mut SharedState,
+    others: &mut Others,
+    hellos: &BTreeMap<NodeId, Hello>,
+) {
+    let has_promised = |node| {
+        hellos
+            .get(node)
+            .is_some_and(|it| it.lease.promise.is_some())
+    };
+    if shared
+        .nodes
+        .keys()
+        .chain(hellos.values().flat_map(|it| it.listed.keys()))
+        .all(has_promised)
+    {
+        // No node is left that may hold a lease of an earlier promise.
+        shared.lease_promised = Duration::ZERO;
     }
-
-    /// A member has stated its terms. That counts at once, whether or not the members have settled.
-    pub(crate) fn on_lease_terms(&mut self, from: NodeId, terms: &LeaseTerms) {
-        if from == self.me && *terms == self.terms.stated && self.terms.spread == Spread::Sent {
-            self.terms.spread = Spread::Delivered(self.now);
-        }
-        self.others.on_terms(self.now, from, terms);
+    for (node, hello) in hellos {
+        shared.raise_leases(&hello.lease);
+        shared.lease_min = shared.lease_min.max(hello.lease_min);
+        others.on_introduced(*node);
+        others.on_support(cx.now, &hello.support);
+        others.on_absences(cx.now, &hello.absences);
     }
 }

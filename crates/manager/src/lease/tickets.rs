@@ -9,10 +9,14 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::Leases;
 use crate::io::Output;
+use crate::local::Local;
 use crate::resource::Ticket;
+use crate::sync::context::Context;
 use crate::sync::message::Message;
-use crate::{Instant, Manager, NodeId};
+use crate::sync::outbox::Effects;
+use crate::{Instant, NodeId};
 
 /// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules. Each new
 /// ticket changes those rules, which makes other programs on the host read them again.
@@ -55,41 +59,47 @@ impl Tickets {
         self.known.clear();
         self.due = self.due.map(|_| now);
     }
-}
 
-impl Manager {
     /// A membership begins. The ticket of each member may have been used while it was away.
-    pub(crate) fn void_tickets(&mut self, members: &[NodeId]) {
-        self.tickets.known.retain(|node, _| !members.contains(node));
-        if self.tickets.due.take().is_some() {
-            self.outputs.push_back(Output::Ticket(None));
+    pub(crate) fn on_members(&mut self, out: &mut Effects, members: &[NodeId]) {
+        self.known.retain(|node, _| !members.contains(node));
+        if self.due.take().is_some() {
+            out.push(Output::Ticket(None));
         }
     }
 
     /// Returns when this node's ticket is to be replaced.
-    pub(crate) fn ticket_timeout(&self) -> Option<Instant> {
-        self.tickets.due
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        self.due
     }
 
     /// Gives this node a fresh ticket while it holds leases.
-    pub(crate) fn replace_ticket(&mut self) {
-        let is_due = match self.tickets.due {
+    pub(crate) fn replace(
+        &mut self,
+        cx: &Context,
+        local: &Local,
+        leases: &Leases,
+        out: &mut Effects,
+    ) {
+        let is_due = match self.due {
             // A host that no longer holds anything gets its rules back as they were.
-            Some(due) => due <= self.now || !self.leases.is_holding() && self.local.is_idle(),
-            None => self.needs_ticket(),
+            Some(due) => due <= cx.now || !leases.is_holding() && local.is_idle(),
+            None => self.is_needed(cx, leases),
         };
         if !is_due {
             return;
         }
-        self.tickets.serial += 1;
-        let Tickets { secret, serial, .. } = self.tickets;
-        let ticket = self.needs_ticket().then_some(Ticket { secret, serial });
-        self.tickets.due = ticket.map(|_| self.now + LIFETIME);
-        self.outputs.push_back(Output::Ticket(ticket));
-        self.send(&Message::Ticket(ticket));
+        self.serial += 1;
+        let Tickets { secret, serial, .. } = *self;
+        let ticket = self
+            .is_needed(cx, leases)
+            .then_some(Ticket { secret, serial });
+        self.due = ticket.map(|_| cx.now + LIFETIME);
+        out.push(Output::Ticket(ticket));
+        out.send(&Message::Ticket(ticket));
     }
 
-    fn needs_ticket(&self) -> bool {
-        self.tickets.secret != [0; 2] && self.leases.is_holding() && self.is_settled()
+    fn is_needed(&self, cx: &Context, leases: &Leases) -> bool {
+        self.secret != [0; 2] && leases.is_holding() && cx.is_settled()
     }
 }

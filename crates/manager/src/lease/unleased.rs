@@ -10,11 +10,13 @@ use alloc::vec::Vec;
 
 use ringwright_cib::primitive::base_id;
 
+use super::terms::{Terms, TermsHandler};
 use crate::config::intent::{expires, is_unmanaged};
 use crate::shared::SharedState;
-use crate::shared::status::Presence;
+use crate::shared::status::{NodeStatus, Presence};
+use crate::sync::context::Context;
 use crate::sync::message::Hello;
-use crate::{History, Manager, NodeId};
+use crate::{History, NodeId};
 
 impl SharedState {
     /// Returns why no member may start a resource that should have a lease: an absent node may still hold it without one.
@@ -60,21 +62,27 @@ impl SharedState {
             })
         })
     }
-}
 
-impl Manager {
     /// Returns true if the configuration wants a resource to be held on a lease. In maintenance, an address has to stay where it is
     /// even if daemons or the network are stopped.
     pub(crate) fn needs_lease(&self, resource: &str) -> bool {
-        let base = &self.shared.base;
+        let base = &self.base;
         expires(base, resource) && !is_unmanaged(base, resource)
     }
+}
 
+impl Terms {
     /// Returns what a member may hold without a lease, as the members settle.
-    pub(crate) fn unleased_of(&mut self, node: NodeId, hello: &Hello) -> BTreeSet<String> {
+    pub(crate) fn unleased_of(
+        &mut self,
+        cx: &Context,
+        shared: &SharedState,
+        own: &NodeStatus,
+        node: NodeId,
+        hello: &Hello,
+    ) -> BTreeSet<String> {
         // A new process doesn't know what its predecessor has left, except what it has found stopped.
-        let before = self
-            .shared
+        let before = shared
             .nodes
             .get(&node)
             .filter(|_| hello.last_quorate_ring == 0);
@@ -84,14 +92,16 @@ impl Manager {
             .flat_map(|it| &it.unleased)
             .filter(may_be_left);
         let left: BTreeSet<_> = left.cloned().collect();
-        if node == self.me {
-            self.terms.inherit(&left, |id| {
-                self.own.resources.get(id).is_none_or(History::may_hold)
+        if node == cx.me {
+            self.inherit(&left, |id| {
+                own.resources.get(id).is_none_or(History::may_hold)
             });
         }
         &left | &hello.lease.unleased
     }
+}
 
+impl TermsHandler<'_> {
     /// Forgets starts without a lease that were dropped before they began.
     pub(super) fn forget_dropped_starts(&mut self) {
         self.terms.unleased.retain(|id| {
@@ -99,34 +109,33 @@ impl Manager {
         });
     }
 
-    /// Starts running resources again in place if they have a lease and shouldn't, or the other way round.
-    pub(crate) fn follow_lease_options(&mut self) {
+    /// Returns the running resources that have a lease and shouldn't, or the other way round. They have to be started again in place.
+    pub(crate) fn review_lease_options(&mut self) -> Vec<String> {
         // A transition's starts are noted before they are queued.
-        if self.planning.transition.is_none() {
+        if !self.in_transition {
             self.forget_dropped_starts();
         }
         let base = &self.shared.base;
         let held = self.leases.held().map(|(id, _)| id);
         // A deleted resource keeps its lease until it is stopped.
-        let to_keep = held.filter(|id| !self.needs_lease(id) && base.primitive(id).is_some());
+        let to_keep =
+            held.filter(|id| !self.shared.needs_lease(id) && base.primitive(id).is_some());
         let to_keep: Vec<_> = to_keep.map(ToString::to_string).collect();
         self.terms.unleased.extend(to_keep.iter().cloned());
         // The lease is renewed until all members know that the address will outlast it.
         let to_keep = to_keep
             .into_iter()
             .filter(|id| self.terms.may_keep.contains(id));
-        let to_lease = self.terms.unleased.iter().filter(|id| self.needs_lease(id));
+        let to_lease = self
+            .terms
+            .unleased
+            .iter()
+            .filter(|id| self.shared.needs_lease(id));
         let runs = |id: &String| {
             let history = self.own.resources.get(id);
             history.is_some_and(|history| history.held().is_some()) && !self.local.is_at_work_on(id)
         };
-        let changed: Vec<_> = to_keep.chain(to_lease.cloned()).filter(runs).collect();
-        for resource in &changed {
-            self.start_in_place(resource);
-        }
-        if !changed.is_empty() {
-            self.begin_local();
-        }
+        to_keep.chain(to_lease.cloned()).filter(runs).collect()
     }
 
     /// Notes running services that a new configuration puts on a lease. Only addresses are noted when they start without a lease.

@@ -11,11 +11,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use ringwright_totem::ring::Ring;
 use serde::{Deserialize, Serialize};
 
+use super::Leases;
+use super::others::Others;
 use super::timers::VOUCH_REQUESTS;
-use crate::{Instant, Manager, NodeId, RingId, codec};
+use crate::sync::context::Context;
+use crate::{Instant, NodeId, RingId, codec};
 
 /// Starts each datagram. No frame of corosync starts with it.
 const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
@@ -23,8 +25,9 @@ const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
 /// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old for that.
 const RESERVE: Duration = Duration::from_millis(370);
 
+/// A request to vouch, or the answer to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Datagram {
+pub(crate) struct Datagram {
     is_answer: bool,
     from: NodeId,
     ring: RingId,
@@ -43,7 +46,7 @@ impl Datagram {
         bytes.into()
     }
 
-    fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (mut head, rest) = bytes.split_at_checked(13)?;
         let (magic, kind, from) = (head.get_u32_le(), head.get_u8(), NodeId(head.get_u32_le()));
         if magic != MAGIC || kind > 1 {
@@ -116,103 +119,103 @@ impl Vouching {
         let ours = sum(&mut nodes.into_iter().filter_map(|node| self.votes.get(node)));
         self.is_possible() && ours * 2 > sum(&mut self.votes.values())
     }
-}
 
-impl Manager {
     /// Sets whether votequorum really needs a majority of the nodelist's votes. Members only vouch while it does. Default: yes.
-    pub fn on_votes(&mut self, needs_majority: bool) {
-        if needs_majority && self.vouching.is_suspended {
-            self.others.distrust_earlier_majorities();
+    pub(crate) fn on_votes(&mut self, others: &mut Others, needs_majority: bool) {
+        if needs_majority && self.is_suspended {
+            others.distrust_earlier_majorities();
         }
-        self.vouching.is_suspended = !needs_majority;
+        self.is_suspended = !needs_majority;
     }
 
-    /// Handles a datagram from another manager. Returns false if the datagram isn't from a manager.
-    ///
-    /// A member vouches until it installs a ring without the holder, however long that takes to form, or wants one.
-    pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
-        let Some(datagram) = Datagram::decode(datagram) else {
-            return false;
-        };
-        self.now = now;
+    /// Answers a request if `may_vouch` accepts its sender, or counts a voucher. Returns true if the leases can be extended now.
+    pub(crate) fn on_datagram(
+        &mut self,
+        cx: &Context,
+        leases: &mut Leases,
+        others: &mut Others,
+        datagram: Datagram,
+        may_vouch: impl Fn(NodeId) -> bool,
+    ) -> bool {
         let Datagram { from, number, .. } = datagram;
         // Members install a ring one after the other, as its token reaches them: the holder may be a ring ahead, or one behind.
-        let is_adjacent =
-            datagram.ring.seq > self.ring.id.seq || datagram.ring == self.vouching.previous;
-        let is_with_us = datagram.ring == self.ring.id
-            || !datagram.is_answer && is_adjacent && self.ring.members.contains(&from);
-        if !is_with_us || !self.members().contains(&from) {
-            return true;
+        let is_adjacent = datagram.ring.seq > cx.ring.id.seq || datagram.ring == self.previous;
+        let is_with_us = datagram.ring == cx.ring.id
+            || !datagram.is_answer && is_adjacent && cx.ring.members.contains(&from);
+        if !is_with_us || !cx.members().contains(&from) {
+            return false;
         }
         if datagram.is_answer {
-            self.on_voucher(from, number);
-        } else if self.vouching.is_possible() && !self.is_leaving() && !ring.has_given_up(from) {
-            self.others.on_vouching(now, from);
+            return self.on_voucher(leases, from, number);
+        }
+        if self.is_possible() && may_vouch(from) {
+            others.on_vouching(cx.now, from);
             let answer = Datagram {
                 is_answer: true,
-                from: self.me,
+                from: cx.me,
                 ..datagram
             };
-            self.vouching.datagrams.push_back((from, answer.encode()));
+            self.datagrams.push_back((from, answer.encode()));
         }
-        true
+        false
     }
 
     /// Returns the next datagram for another manager.
-    pub fn poll_datagram(&mut self) -> Option<(NodeId, Bytes)> {
-        self.vouching.datagrams.pop_front()
+    pub(crate) fn poll_datagram(&mut self) -> Option<(NodeId, Bytes)> {
+        self.datagrams.pop_front()
     }
 
-    fn on_voucher(&mut self, node: NodeId, number: u32) {
-        let mut requests = self.vouching.requests.iter();
+    /// Counts a voucher. Returns true if it completes a majority, which extends the leases.
+    fn on_voucher(&mut self, leases: &mut Leases, node: NodeId, number: u32) -> bool {
+        let mut requests = self.requests.iter();
         let Some(index) = requests.position(|request| request.number == number) else {
-            return;
+            return false;
         };
-        if self
-            .vouching
-            .is_majority(&self.vouching.requests[index].vouchers)
-        {
-            return;
+        if self.is_majority(&self.requests[index].vouchers) {
+            return false;
         }
-        self.vouching.requests[index].vouchers.insert(node);
-        let request = &self.vouching.requests[index];
-        if self.vouching.is_majority(&request.vouchers) {
-            self.leases.on_vouched(request.asked);
-            self.renew();
+        self.requests[index].vouchers.insert(node);
+        let request = &self.requests[index];
+        let is_complete = self.is_majority(&request.vouchers);
+        if is_complete {
+            leases.on_vouched(request.asked);
         }
+        is_complete
     }
 
-    /// Returns when the token counts as missing: an idle ring's evidence may be half as old as a lease. From then on the lease is kept as
-    /// fresh as possible, because no member vouches from its next ring on.
-    fn token_overdue_at(&self, lease: Duration) -> Instant {
-        self.leases.token_evidence().unwrap_or_default() + lease / 2
-    }
-
-    /// Returns when this node has to ask the other members to vouch for it.
-    pub(crate) fn vouch_timeout(&self) -> Option<Instant> {
-        let lease = self.hold_lease()?;
-        let asks = self.leases.is_holding() && self.vouching.is_majority(self.members());
-        let last = self.leases.until(Duration::ZERO).filter(|_| asks)?;
-        let asked = self.vouching.requests.back().map(|it| it.asked);
+    /// Returns when this node has to ask the other members to vouch for it. `lease` is the length of its leases.
+    pub(crate) fn poll_timeout(
+        &self,
+        cx: &Context,
+        leases: &Leases,
+        lease: Option<Duration>,
+    ) -> Option<Instant> {
+        let lease = lease?;
+        let asks = leases.is_holding() && self.is_majority(cx.members());
+        let last = leases.until(Duration::ZERO).filter(|_| asks)?;
+        let asked = self.requests.back().map(|it| it.asked);
         let again = asked.unwrap_or_default() + lease / VOUCH_REQUESTS;
         let reserve = last + lease.saturating_sub(RESERVE);
-        let first = self.token_overdue_at(lease).min(reserve);
+        let first = token_overdue_at(leases, lease).min(reserve);
         Some(first.max(again)).filter(|at| *at < last + lease)
     }
 
     /// Asks the other members to vouch for this node, if it is time.
-    pub(crate) fn ask_for_vouchers(&mut self) {
-        if self.vouch_timeout().is_none_or(|at| at > self.now) {
+    pub(crate) fn ask_for_vouchers(&mut self, cx: &Context, leases: &Leases, lease: Duration) {
+        if self
+            .poll_timeout(cx, leases, Some(lease))
+            .is_none_or(|at| at > cx.now)
+        {
             return;
         }
-        let (me, ring) = (self.me, self.ring.id);
+        let (me, ring) = (cx.me, cx.ring.id);
         // While all is well, it is enough to ask the majority that answered first last time.
-        let is_well = self.now < self.token_overdue_at(self.terms.in_force);
-        let last = self.vouching.requests.back().map(|last| &last.vouchers);
-        let enough = last.filter(|last| is_well && self.vouching.is_majority(*last));
+        let is_well = cx.now < token_overdue_at(leases, lease);
+        let last = self.requests.back().map(|last| &last.vouchers);
+        let enough = last.filter(|last| is_well && self.is_majority(*last));
         let is_asked = |node: &NodeId| *node != me && enough.is_none_or(|it| it.contains(node));
-        let asked: Vec<_> = self.members().iter().copied().filter(is_asked).collect();
-        let requests = &mut self.vouching.requests;
+        let asked: Vec<_> = cx.members().iter().copied().filter(is_asked).collect();
+        let requests = &mut self.requests;
         let number = requests
             .back()
             .map_or(0, |last| last.number.wrapping_add(1));
@@ -221,7 +224,7 @@ impl Manager {
         }
         requests.push_back(Request {
             number,
-            asked: self.now,
+            asked: cx.now,
             vouchers: BTreeSet::from([me]),
         });
         let request = Datagram {
@@ -231,8 +234,14 @@ impl Manager {
             number,
         };
         let requests = asked.into_iter().map(|node| (node, request.encode()));
-        self.vouching.datagrams.extend(requests);
+        self.datagrams.extend(requests);
     }
+}
+
+/// Returns when the token counts as missing: an idle ring's evidence may be half as old as a lease. From then on the lease is kept as
+/// fresh as possible, because no member vouches from its next ring on.
+fn token_overdue_at(leases: &Leases, lease: Duration) -> Instant {
+    leases.token_evidence().unwrap_or_default() + lease / 2
 }
 
 #[cfg(test)]

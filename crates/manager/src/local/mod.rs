@@ -2,7 +2,6 @@
 
 pub(crate) mod delay;
 pub(crate) mod instances;
-pub(crate) mod own;
 pub(crate) mod pause;
 pub(crate) mod retry;
 
@@ -17,9 +16,12 @@ use self::delay::Delays;
 use self::instances::Instances;
 use self::pause::Streaks;
 use crate::Instant;
+use crate::io::Output;
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Lease, Operation, Outcome};
 use crate::shared::history::Record;
-use crate::sync::message::InFlight;
+use crate::shared::report::Report;
+use crate::sync::message::{InFlight, Message};
+use crate::sync::outbox::Effects;
 
 /// How long to wait for the executor's answer after an action's timeout.
 pub(crate) const GRACE: Duration = Duration::from_secs(5);
@@ -154,6 +156,22 @@ pub(crate) enum ExecutorRequest {
     Cancel(AttemptId),
     /// Report that this step of the transition won't be carried out.
     Drop((u32, u32)),
+}
+
+impl Effects {
+    /// Passes requests on to the executor, and reports dropped steps to the members.
+    pub(crate) fn emit(&mut self, list: Vec<ExecutorRequest>) {
+        for it in list {
+            match it {
+                ExecutorRequest::Act(action) => self.push(Output::Act(action)),
+                ExecutorRequest::Cancel(attempt) => self.push(Output::Cancel(attempt)),
+                ExecutorRequest::Drop(step) => self.send(&Message::Report(Report {
+                    step: Some(step),
+                    ..Report::default()
+                })),
+            }
+        }
+    }
 }
 
 impl Local {

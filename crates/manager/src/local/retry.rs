@@ -13,8 +13,12 @@ use serde::{Deserialize, Serialize};
 
 use super::pause::backoff;
 use crate::config::intent;
+use crate::shared::SharedState;
+use crate::shared::status::NodeStatus;
+use crate::sync::context::Context;
 use crate::sync::message::Message;
-use crate::{Change, Instant, Manager};
+use crate::sync::outbox::Effects;
+use crate::{Change, Instant};
 
 /// The pause after the first failure, and the longest pause. Each consecutive failure doubles it.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_mins(2));
@@ -95,28 +99,30 @@ impl Retries {
         let times = self.0.values().filter_map(|retry| retry.again);
         times.filter(|at| *at > now).min()
     }
-}
 
-impl Manager {
     /// Forgets the failures of resources that run nowhere, once their pause is over. The cause may be fixed.
-    pub(crate) fn try_again(&mut self) {
-        if !self.is_quorate() || self.planning.dirty || self.leaving.is_some() {
-            return;
-        }
-        for resource in self.retries.due(self.now) {
-            if !self.own.has_failed(&resource) {
+    pub(crate) fn try_again(
+        &mut self,
+        cx: &Context,
+        shared: &SharedState,
+        own: &NodeStatus,
+        out: &mut Effects,
+        is_at_work_on: impl Fn(&str) -> bool,
+    ) {
+        for resource in self.due(cx.now) {
+            if !own.has_failed(&resource) {
                 // Already cleaned up.
-                self.retries.0.remove(&resource);
-            } else if !self.is_at_work_on(&resource)
-                && !self.shared.is_held(&resource)
-                && intent::is_wanted(&self.shared.base, &resource)
+                self.0.remove(&resource);
+            } else if !is_at_work_on(&resource)
+                && !shared.is_held(&resource)
+                && intent::is_wanted(&shared.base, &resource)
             {
                 // If the message is lost, it is sent again.
-                let retry = self.retries.state_mut(&resource);
-                retry.again = Some(self.now + retry.pause());
-                let node = Some(self.own.name.clone());
+                let retry = self.state_mut(&resource);
+                retry.again = Some(cx.now + retry.pause());
+                let node = Some(own.name.clone());
                 let resource = Some(resource);
-                self.send(&Message::Change {
+                out.send(&Message::Change {
                     id: NO_CALLER,
                     change: Change::Cleanup { resource, node },
                 });

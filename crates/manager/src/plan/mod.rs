@@ -3,6 +3,7 @@
 pub(crate) mod changes;
 pub(crate) mod gate;
 pub(crate) mod leaving;
+pub(crate) mod resources;
 pub(crate) mod state;
 pub(crate) mod transition;
 pub(crate) mod unfinished;

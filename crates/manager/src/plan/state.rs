@@ -4,12 +4,14 @@ use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringwright_cib::primitive::base_id;
 use serde::{Deserialize, Serialize};
 
-use super::unfinished::Unfinished;
-use crate::graph::Transition;
+use super::unfinished::{Unfinished, resource_of};
+use crate::graph::{Progress, Step, Transition, Work};
 use crate::shared::change::Change;
-use crate::{Instant, Manager};
+use crate::sync::context::Context;
+use crate::{Instant, NodeId};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Planning {
@@ -20,11 +22,11 @@ pub(crate) struct Planning {
     /// The moment at which time alone may change the plan, in seconds since 1970.
     pub(crate) recheck: Option<u64>,
     /// Plans in a row since the last input.
-    pub(super) plans: u32,
+    pub(crate) plans: u32,
     /// Reasons why the last plan failed, or parts of it did.
-    pub(super) impossible: BTreeSet<String>,
+    pub(crate) impossible: BTreeSet<String>,
     /// Cleanups that wait for the end of a transition with a start.
-    pub(super) postponed: Vec<Change>,
+    pub(crate) postponed: Vec<Change>,
     /// Resources that wait for a lease, and overdue steps, that were already reported.
     pub(crate) reported_waits: BTreeSet<String>,
     pub(super) reported_overdue: BTreeSet<(u32, u32)>,
@@ -35,25 +37,68 @@ impl Planning {
     pub(crate) fn is_idle(&self) -> bool {
         self.transition.is_none() && self.unfinished.is_empty() && !self.dirty
     }
-}
 
-impl Manager {
-    /// Reasons why there is no plan, or why parts of it can't be carried out. Empty if all is well.
-    pub fn impossible(&self) -> impl Iterator<Item = &str> {
-        self.planning.impossible.iter().map(String::as_str)
+    /// Running steps of this transition and of earlier ones, with the number of each and when it started.
+    pub(crate) fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
+        let current = self.transition.iter().flat_map(|transition| {
+            let number = transition.number();
+            let running = transition.running();
+            running.map(move |(step, since)| ((number, step.id), step, since))
+        });
+        current.chain(self.unfinished.running())
     }
 
-    /// Returns when the DC has to make its next announcement.
-    pub(crate) fn driver_timeout(&self) -> Option<Instant> {
-        if self.dc() != Some(self.me) || !self.is_settled() {
-            return None;
-        }
-        let untold = self
+    /// Returns the running steps that fence a node.
+    pub(crate) fn fence_steps(&self, target: NodeId) -> impl Iterator<Item = (u32, u32)> {
+        let is_its = move |work: &Work| match work {
+            Work::Fence { target: fenced, .. } => *fenced == target,
+            _ => false,
+        };
+        let steps = self
             .running()
-            .filter(|(number, ..)| !self.planning.reported_overdue.contains(number));
-        let overdue = untold.map(|(_, step, since)| since + self.time_limit(step));
-        let recheck = self.planning.recheck.map(|at| self.at_unix(at));
-        let others = [recheck, self.fencing.retry_at, self.proceed_timeout()];
-        overdue.chain(others.into_iter().flatten()).min()
+            .filter(move |(_, step, _)| is_its(&step.work));
+        steps.map(|(number, ..)| number)
+    }
+
+    /// Resources that `node` may hold because of running steps.
+    pub(crate) fn may_hold_on(&self, node: NodeId) -> impl Iterator<Item = &str> {
+        self.running()
+            .filter_map(move |(_, step, _)| step.may_hold_on(node))
+    }
+
+    /// Returns true if an action on the resource is running or planned.
+    pub(crate) fn is_at_work_on(&self, cx: &Context, resource: &str) -> bool {
+        let mut steps = self.transition.iter().flat_map(Transition::steps);
+        let is_meant = |(step, progress): (&Step, Progress)| {
+            matches!(progress, Progress::Waiting | Progress::Running(_))
+                && resource_of(&step.work) == Some(resource)
+        };
+        steps.any(is_meant) || self.unfinished.busy(cx).contains(base_id(resource))
+    }
+
+    /// Ends a step of the current transition. Returns false if that transition has no such running step.
+    pub(crate) fn end_current(&mut self, (number, step): (u32, u32), is_done: bool) -> bool {
+        let current = self.transition.as_mut();
+        let current = current.filter(|transition| transition.number() == number);
+        current.is_some_and(|transition| transition.end(step, is_done).is_some())
+    }
+
+    /// Ends a step that needs no further work.
+    pub(super) fn end_step(&mut self, number: u32, step: &Step) {
+        let current = self.transition.as_mut();
+        match current.filter(|transition| transition.number() == number) {
+            Some(transition) => {
+                transition.end(step.id, true);
+            }
+            None => {
+                self.unfinished.end((number, step.id), true);
+            }
+        }
+    }
+
+    /// Ends a fencing step, in whichever transition it is.
+    pub(crate) fn end_fence_step(&mut self, step: (u32, u32), is_fenced: bool) {
+        self.unfinished.end(step, is_fenced);
+        self.end_current(step, is_fenced);
     }
 }

@@ -12,10 +12,11 @@ use core::time::Duration;
 use ringwright_cib::primitive::base_id;
 use serde::{Deserialize, Serialize};
 
-use crate::graph::{Progress, Step, Transition, Work};
-use crate::resource::Operation;
+use crate::Instant;
+use crate::graph::{Step, Transition, Work};
+use crate::sync::context::Context;
 use crate::sync::message::Message;
-use crate::{Instant, Manager, NodeId};
+use crate::sync::outbox::Effects;
 
 /// Time for running actions to end before the cluster plans without them. Most end within this, and one plan is better than
 /// two.
@@ -67,106 +68,55 @@ impl Unfinished {
         })
     }
 
-    /// Resources that `node` may hold because of these steps.
-    pub(crate) fn may_hold_on(&self, node: NodeId) -> impl Iterator<Item = &str> {
-        self.running()
-            .filter_map(move |(_, step, _)| step.may_hold_on(node))
-    }
-}
-
-impl Manager {
-    /// Running steps of this transition and of earlier ones, with the number of each and when it started.
-    pub fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
-        let current = self.planning.transition.iter().flat_map(|transition| {
-            let number = transition.number();
-            let running = transition.running();
-            running.map(move |(step, since)| ((number, step.id), step, since))
-        });
-        current.chain(self.planning.unfinished.running())
-    }
-
-    /// Actions that began in an earlier membership and are still running: the node, and the resource and operation; `None` for a
-    /// fencing.
-    pub fn carried_over(&self) -> impl Iterator<Item = (NodeId, Option<(&str, Operation)>)> {
-        let in_flight = self.view.iter().flat_map(|view| &view.in_flight);
-        in_flight.map(|((node, _), begun)| {
-            let begun = begun.as_ref();
-            (
-                *node,
-                begun.map(|(resource, operation)| (resource.as_str(), *operation)),
-            )
-        })
-    }
-
     /// A new plan is needed, and running actions prevent it.
-    pub(crate) fn wait_for_running(&mut self) {
-        self.planning
-            .unfinished
-            .waits
-            .get_or_insert((self.now, false));
+    pub(crate) fn wait_for_running(&mut self, cx: &Context) {
+        self.waits.get_or_insert((cx.now, false));
     }
 
     /// Returns when the DC has to announce to proceed.
-    pub(crate) fn proceed_timeout(&self) -> Option<Instant> {
-        let (since, is_announced) = self.planning.unfinished.waits?;
+    pub(super) fn proceed_timeout(&self) -> Option<Instant> {
+        let (since, is_announced) = self.waits?;
         (!is_announced).then(|| since + RESULTS_TIMEOUT)
     }
 
     /// Tells all members to proceed, if it is time.
-    pub(crate) fn announce_proceed(&mut self) {
-        if self.proceed_timeout().is_some_and(|at| at <= self.now) {
-            self.planning.unfinished.waits = Some((self.now, true));
-            self.send(&Message::Proceed);
+    pub(super) fn announce_proceed(&mut self, cx: &Context, out: &mut Effects) {
+        if self.proceed_timeout().is_some_and(|at| at <= cx.now) {
+            self.waits = Some((cx.now, true));
+            out.send(&Message::Proceed);
         }
     }
 
-    /// The DC announced to proceed: an abandoned transition's running steps no longer delay the next plan.
-    pub(crate) fn on_proceed(&mut self) {
-        self.planning.unfinished.proceeds = true;
-        if let Some(transition) = self
-            .planning
-            .transition
-            .take_if(|it| it.abandoned().is_some())
-        {
-            self.end_transition(&transition);
-            let number = transition.number();
-            self.planning
-                .unfinished
-                .transitions
-                .insert(number, transition);
-        }
+    /// The DC announced to proceed: the next plan doesn't wait for actions from an earlier membership.
+    pub(crate) fn proceed(&mut self) {
+        self.proceeds = true;
+    }
+
+    /// Keeps an abandoned transition until its running steps have ended.
+    pub(crate) fn keep(&mut self, transition: Transition) {
+        let number = transition.number();
+        self.transitions.insert(number, transition);
     }
 
     /// Returns true if a plan may be made now.
-    pub(crate) fn may_plan(&mut self) -> bool {
-        let view = self.view.as_ref();
-        let is_free =
-            self.planning.unfinished.proceeds || view.is_some_and(|view| view.in_flight.is_empty());
+    pub(crate) fn may_plan(&mut self, cx: &Context) -> bool {
+        let view = cx.view.as_ref();
+        let is_free = self.proceeds || view.is_some_and(|view| view.in_flight.is_empty());
         if is_free {
-            self.planning.unfinished.waits = None;
-            self.planning.unfinished.proceeds = false;
+            self.waits = None;
+            self.proceeds = false;
         } else {
-            self.wait_for_running();
+            self.wait_for_running(cx);
         }
         is_free
     }
 
-    /// Returns true if an action on the resource is running or planned.
-    pub(crate) fn is_at_work_on(&self, resource: &str) -> bool {
-        let mut steps = self.planning.transition.iter().flat_map(Transition::steps);
-        let is_meant = |(step, progress): (&Step, Progress)| {
-            matches!(progress, Progress::Waiting | Progress::Running(_))
-                && resource_of(&step.work) == Some(resource)
-        };
-        steps.any(is_meant) || self.busy().contains(base_id(resource))
-    }
-
     /// Returns the resources with a running action, without instance numbers, which each plan assigns again. An empty name
     /// stands for fencing.
-    pub(crate) fn busy(&self) -> BTreeSet<String> {
-        let steps = self.planning.unfinished.running();
+    pub(super) fn busy(&self, cx: &Context) -> BTreeSet<String> {
+        let steps = self.running();
         let steps = steps.filter_map(|(_, step, _)| resource_of(&step.work));
-        let in_flight = self.view.iter().flat_map(|view| view.in_flight.values());
+        let in_flight = cx.view.iter().flat_map(|view| view.in_flight.values());
         let in_flight = in_flight.map(|begun| begun.as_ref().map_or("", |(resource, _)| resource));
         let all = steps.chain(in_flight);
         all.map(|id| base_id(id).to_string()).collect()
@@ -178,7 +128,7 @@ pub(crate) fn is_busy(busy: &BTreeSet<String>, work: &Work) -> bool {
     resource_of(work).is_some_and(|id| busy.contains(base_id(id)))
 }
 
-fn resource_of(work: &Work) -> Option<&str> {
+pub(super) fn resource_of(work: &Work) -> Option<&str> {
     match work {
         Work::Point(_) => None,
         Work::Agent { action, .. } => Some(&action.resource),

@@ -1,13 +1,12 @@
-//! Messages that wait for the ring.
+//! Messages that wait for the ring, and outputs that wait for the caller.
 
 use alloc::collections::VecDeque;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::asked::AskedProgress;
 use super::message::Message;
-use crate::Manager;
+use crate::io::{Event, Output};
 
 /// Maximum size of the waiting messages, in bytes. Above it, no more changes are accepted.
 const BYTES_MAX: usize = 16 << 20;
@@ -34,42 +33,39 @@ impl Outbox {
         }
     }
 
+    /// Returns the first part, which stays in the queue.
+    pub(crate) fn front(&self) -> Option<Bytes> {
+        self.parts.front().map(|(part, _)| part.clone())
+    }
+
     /// Removes the first part. Returns the id of the change that it ends.
-    fn pop(&mut self) -> Option<u64> {
+    pub(crate) fn pop(&mut self) -> Option<u64> {
         let (part, change) = self.parts.pop_front()?;
         self.bytes -= part.len();
         change
     }
 }
 
-impl Manager {
-    /// Returns the next message to the group. It stays the next until [`Manager::message_taken`].
-    #[must_use]
-    pub fn next_message(&self) -> Option<Bytes> {
-        self.outbox
-            .parts
-            .front()
-            .map(|(message, _)| message.clone())
+/// The two queues through which all parts of the manager act.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Effects {
+    /// Messages to the members.
+    pub(crate) outbox: Outbox,
+    /// Outputs for the caller, oldest first.
+    #[serde(skip)]
+    pub(crate) outputs: VecDeque<Output>,
+}
+
+impl Effects {
+    pub(crate) fn push(&mut self, output: Output) {
+        self.outputs.push_back(output);
     }
 
-    /// Removes the message that the ring has accepted.
-    pub fn message_taken(&mut self) {
-        if let Some(asked) = self.outbox.pop().and_then(|id| self.asked.get_mut(&id)) {
-            asked.progress = AskedProgress::Sent;
-        }
+    pub(crate) fn event(&mut self, event: Event) {
+        self.push(Output::Event(event));
     }
 
     pub(crate) fn send(&mut self, message: &Message) {
         self.outbox.push(message);
-    }
-
-    /// Drops messages that the ring hasn't accepted, since they have no effect in another membership.
-    pub(super) fn clear_outbox(&mut self) {
-        self.outbox = Outbox::default();
-        for asked in self.asked.values_mut() {
-            if asked.progress == AskedProgress::Queued {
-                asked.progress = AskedProgress::Again;
-            }
-        }
     }
 }

@@ -7,12 +7,15 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::asked::AskedProgress;
+use super::asked::{AskedProgress, Callers};
+use super::context::Context;
 use super::message::Message;
+use super::outbox::Effects;
 use crate::config::stored_cib::{CibVersion, ConfigMark};
 use crate::io::Output;
+use crate::shared::SharedState;
 use crate::shared::change::ChangeError;
-use crate::{Instant, Manager, NodeId};
+use crate::{Instant, NodeId};
 
 /// Time after which a caller is answered although some members haven't stored the change.
 const STORE_MAX: Duration = Duration::from_secs(30);
@@ -37,56 +40,76 @@ impl Storage {
             durable: stored,
         }
     }
-}
 
-impl Manager {
     /// Returns true if this node has stored the current configuration.
-    #[must_use]
-    pub fn is_stored(&self) -> bool {
-        self.storage.durable == self.storage.storing
+    pub(crate) fn is_stored(&self) -> bool {
+        self.durable == self.storing
     }
 
     /// Stores the configuration if it has changed, and reports it to the other members once it is on disk.
-    pub(crate) fn store_config(&mut self) {
-        let mark = self.shared.base.mark();
-        if self.storage.storing != mark {
-            self.storage.storing = mark;
-            self.storage.since = self.now;
-            self.outputs
-                .push_back(Output::Store(self.shared.base.clone()));
+    pub(crate) fn store_config(&mut self, cx: &Context, shared: &SharedState, out: &mut Effects) {
+        let mark = shared.base.mark();
+        if self.storing != mark {
+            self.storing = mark;
+            self.since = cx.now;
+            out.push(Output::Store(shared.base.clone()));
         }
-        self.report_stored();
+        self.report_stored(cx, shared, out);
     }
 
     /// The configuration is on disk.
-    pub(crate) fn on_durable(&mut self, mark: ConfigMark) {
-        self.storage.durable = mark;
-        self.report_stored();
+    pub(crate) fn on_durable(
+        &mut self,
+        cx: &Context,
+        shared: &SharedState,
+        out: &mut Effects,
+        mark: ConfigMark,
+    ) {
+        self.durable = mark;
+        self.report_stored(cx, shared, out);
     }
 
-    fn report_stored(&mut self) {
+    fn report_stored(&mut self, cx: &Context, shared: &SharedState, out: &mut Effects) {
         let ConfigMark {
             term, configured, ..
-        } = self.storage.durable;
-        if self.is_quorate() && self.storage.durable == self.shared.base.mark() {
-            self.send(&Message::Stored {
+        } = self.durable;
+        if cx.is_quorate() && self.durable == shared.base.mark() {
+            out.send(&Message::Stored {
                 term,
                 version: configured,
             });
         }
     }
 
+    /// A warning if members can't store the configuration.
+    pub(crate) fn warning(&self, cx: &Context, shared: &SharedState) -> Option<String> {
+        let base = &shared.base;
+        let late = cx.is_quorate() && cx.now >= self.since + STORE_LATE;
+        let nodes = late.then(|| without(cx, base.term(), base.version()))?;
+        let names = nodes.iter().filter_map(|node| shared.nodes.get(node));
+        let names: Vec<_> = names.map(|status| &*status.name).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "the configuration is not yet on the disk of {}, which may be full: see the log there. Until then, changes take {} s",
+                names.join(" and "),
+                STORE_MAX.as_secs()
+            )
+        })
+    }
+}
+
+impl Callers {
     /// A member has stored a configuration.
-    pub(crate) fn on_stored(&mut self) {
+    pub(crate) fn on_stored(&mut self, cx: &Context, out: &mut Effects) {
         let is_stored = |term, version: CibVersion| {
-            let view = self.view.as_ref();
+            let view = cx.view.as_ref();
             view.is_some_and(|view| view.is_stored((term, version.configured())))
         };
         let made = self.made();
         let stored = made.filter(|(_, term, version, _)| is_stored(*term, *version));
         let stored: Vec<_> = stored.map(|(id, _, version, _)| (id, version)).collect();
         for (id, version) in stored {
-            self.answer(id, Ok(version));
+            self.answer(out, id, Ok(version));
         }
     }
 
@@ -100,46 +123,30 @@ impl Manager {
     }
 
     /// Returns when to answer the caller that has waited longest.
-    pub(crate) fn storing_timeout(&self) -> Option<Instant> {
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         self.made().map(|(.., at)| at + STORE_MAX).min()
     }
 
     /// Answers callers that have waited too long, naming the members that are late. A disk may be full.
-    pub(crate) fn answer_late_stores(&mut self) {
-        let late = self.made().filter(|(.., at)| *at + STORE_MAX <= self.now);
+    pub(crate) fn answer_late_stores(&mut self, cx: &Context, out: &mut Effects) {
+        let late = self.made().filter(|(.., at)| *at + STORE_MAX <= cx.now);
         let late: Vec<_> = late
-            .map(|(id, term, version, _)| (id, self.without(term, version)))
+            .map(|(id, term, version, _)| (id, without(cx, term, version)))
             .collect();
         for (id, nodes) in late {
-            self.answer(id, Err(ChangeError::NotStored { nodes }));
+            self.answer(out, id, Err(ChangeError::NotStored { nodes }));
         }
     }
+}
 
-    /// A warning if members can't store the configuration.
-    pub(crate) fn storing_warning(&self) -> Option<String> {
-        let base = &self.shared.base;
-        let late = self.is_quorate() && self.now >= self.storage.since + STORE_LATE;
-        let nodes = late.then(|| self.without(base.term(), base.version()))?;
-        let names = nodes.iter().filter_map(|node| self.shared.nodes.get(node));
-        let names: Vec<_> = names.map(|status| &*status.name).collect();
-        (!names.is_empty()).then(|| {
-            format!(
-                "the configuration is not yet on the disk of {}, which may be full: see the log there. Until then, changes take {} s",
-                names.join(" and "),
-                STORE_MAX.as_secs()
-            )
-        })
-    }
-
-    /// Returns the members that haven't stored a configuration.
-    fn without(&self, term: u64, version: CibVersion) -> Vec<NodeId> {
-        let Some(view) = &self.view else {
-            return Vec::new();
-        };
-        let mark = (term, version.configured());
-        let members = view.id.members.iter().copied();
-        members
-            .filter(|node| !view.has_stored(*node, mark))
-            .collect()
-    }
+/// Returns the members that haven't stored a configuration.
+fn without(cx: &Context, term: u64, version: CibVersion) -> Vec<NodeId> {
+    let Some(view) = &cx.view else {
+        return Vec::new();
+    };
+    let mark = (term, version.configured());
+    let members = view.id.members.iter().copied();
+    members
+        .filter(|node| !view.has_stored(*node, mark))
+        .collect()
 }

@@ -1,35 +1,109 @@
-//! Handles answers of this node's executor: updates its leases, and reports to the other members.
+//! Queues this node's actions and handles the answers of its executor: updates its leases, and reports to the other members.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_cib::primitive::base_id;
 
-use super::{Ended, Job};
+use crate::Instant;
+use crate::fencing::watchdog::Watchdog;
 use crate::io::{Event, Output};
+use crate::lease::Leases;
+use crate::lease::terms::Terms;
+use crate::local::delay::delay;
+use crate::local::retry::Retries;
+use crate::local::{Ended, Job, Local};
 use crate::resource::{Action, AttemptId, Execution, ExitCode, Operation, Outcome, Renewal};
+use crate::shared::SharedState;
 use crate::shared::history::History;
 use crate::shared::report::{Done, Report};
+use crate::shared::status::NodeStatus;
+use crate::sync::context::Context;
 use crate::sync::message::Message;
-use crate::{Instant, Manager};
+use crate::sync::outbox::Effects;
 
 /// The reason in the history of a resource whose lease expired.
-pub(crate) const LEASE_EXPIRED: &str = "the lease expired";
+const LEASE_EXPIRED: &str = "the lease expired";
 
 /// The failure count that bans a resource from a node.
 const FOR_GOOD: &str = "INFINITY";
 
-impl Manager {
-    /// Handles an executor's answer.
-    pub(crate) fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
-        // Expire leases first: a resource that is then found stopped hasn't failed.
-        self.on_lapsed();
-        if self.on_fence_answer(attempt, &outcome) || self.on_network_checked(attempt) {
-            return;
+/// Queues the actions on this node's resources, and records and reports their results.
+pub(crate) struct ResourceHandler<'a> {
+    /// This node, the time and the membership.
+    pub(crate) cx: &'a Context,
+    /// The configuration.
+    pub(crate) shared: &'a SharedState,
+    /// This node's status, which records each result.
+    pub(crate) own: &'a mut NodeStatus,
+    /// This node's jobs.
+    pub(crate) local: &'a mut Local,
+    /// The number of the last result.
+    pub(crate) calls: &'a mut u32,
+    /// Counts late starts and failures.
+    pub(crate) retries: &'a mut Retries,
+    /// The leases that starts take and stops release.
+    pub(crate) leases: &'a mut Leases,
+    /// Tracks the resources that are here without a lease.
+    pub(crate) terms: &'a mut Terms,
+    /// Resources whose lease has expired, but which aren't reported as stopped yet.
+    pub(crate) suspended: &'a mut BTreeSet<String>,
+    /// Tracks the services that may run here.
+    pub(crate) watchdog: &'a mut Watchdog,
+    /// Takes requests to the executor, and reports to the members.
+    pub(crate) out: &'a mut Effects,
+}
+
+impl ResourceHandler<'_> {
+    /// Queues the job of a step, unless it is delayed.
+    pub(crate) fn queue_job(&mut self, job: Job) {
+        let action = &job.action;
+        if action.operation == Operation::Stop {
+            // Whatever the outcome, the resource no longer counts as held.
+            self.leases.release(&action.resource);
         }
-        if let Some(ended) = self.local.done(self.now, attempt, outcome) {
+        if let Some(ended) = self
+            .local
+            .delay(self.cx.now, &job, delay(action, self.cx.unix()))
+        {
+            return self.on_ended(ended);
+        }
+        let ended = self.local.push(job);
+        self.out.emit(ended);
+    }
+
+    /// Notes that an action begins, with a lease or without.
+    pub(crate) fn on_begun(&mut self, action: &Action) {
+        self.watchdog.guard_service(action);
+        if action.operation == Operation::Start {
+            self.suspended.remove(&action.resource);
+        }
+        if let Some(lease) = action.lease {
+            self.leases.begin(&action.resource, lease.until);
+        } else if action.operation == Operation::Start
+            && self.terms.may_keep.contains(&action.resource)
+        {
+            // The members haven't heard of the last stop yet, and now mustn't.
+            self.terms.unleased.insert(action.resource.clone());
+        }
+    }
+
+    /// Ends the actions that the executor has not answered in time.
+    pub(crate) fn end_overdue(&mut self) {
+        for mut ended in self.local.overdue(self.cx.now) {
+            self.out.push(Output::Cancel(ended.attempt));
+            let action = &ended.job.action;
+            let had_lease = self.shared.needs_lease(&action.resource)
+                && !self.terms.unleased.contains(&action.resource);
+            if action.operation == Operation::Stop
+                && had_lease
+                && self.leases.has_ended(&action.resource, self.cx.now)
+            {
+                // The kernel has done what the executor didn't. A failed stop would keep the resource from starting elsewhere.
+                ended.outcome = Outcome::done(ExitCode::Ok).because(LEASE_EXPIRED);
+            }
             self.on_ended(ended);
         }
     }
@@ -41,7 +115,8 @@ impl Manager {
             outcome,
             quiet,
         } = ended;
-        self.note_service(&job, &outcome);
+        self.watchdog
+            .note_service(self.cx, self.shared, self.terms, &job, &outcome);
         if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
             if self.suspended.contains(&job.action.resource) {
                 return;
@@ -68,8 +143,8 @@ impl Manager {
         if quiet {
             return;
         }
-        self.calls += 1;
-        let mut record = job.record(self.calls, self.unix());
+        *self.calls += 1;
+        let mut record = job.record(*self.calls, self.cx.unix());
         record.transition = self.local.origin(&job);
         record.set(&outcome);
         if let Some(restart) = &outcome.restart_parameters {
@@ -88,17 +163,7 @@ impl Manager {
         };
         let attributes = self.count_failure(&done);
         if !attributes.is_empty() {
-            if job.leased {
-                self.retries.failed(self.now, &done.resource);
-            }
-            let (failures, pause) = self.local.failed(self.now, &done.resource);
-            if !pause.is_zero() {
-                self.event(Event::Pauses {
-                    resource: done.resource.clone(),
-                    failures,
-                    pause,
-                });
-            }
+            self.note_failure(&job);
         }
         self.send_report(Report {
             attempt: attempt.0,
@@ -109,12 +174,28 @@ impl Manager {
         });
     }
 
+    /// Delays the next start of a resource whose action has failed.
+    fn note_failure(&mut self, job: &Job) {
+        let resource = &job.action.resource;
+        if job.leased {
+            self.retries.failed(self.cx.now, resource);
+        }
+        let (failures, pause) = self.local.failed(self.cx.now, resource);
+        if !pause.is_zero() {
+            self.out.event(Event::Pauses {
+                resource: resource.clone(),
+                failures,
+                pause,
+            });
+        }
+    }
+
     /// Returns true if an action came too late for its lease. The resource isn't held then, no failure is counted, and all members plan
     /// again.
     fn is_excused(&mut self, job: &Job, outcome: &Outcome) -> bool {
         let is_start = job.action.operation == Operation::Start;
         let late = job.leased && outcome.execution == Execution::Cancelled;
-        late && (!is_start || self.retries.late(self.now, &job.action.resource))
+        late && (!is_start || self.retries.late(self.cx.now, &job.action.resource))
     }
 
     /// Records a report in this node's status, and sends it to the other members.
@@ -130,8 +211,8 @@ impl Manager {
             history.keep(done.record.clone());
         }
         // Without a membership, it will be part of the next introduction.
-        if self.view.is_some() {
-            self.send(&Message::Report(report));
+        if self.cx.view.is_some() {
+            self.out.send(&Message::Report(report));
         }
     }
 
@@ -155,7 +236,7 @@ impl Manager {
                     && (self.leases.is_held(resource)
                         || self.terms.unleased.contains(resource)) => {}
             // Found here, started by an earlier process of this node or from outside the cluster.
-            Operation::Monitor if runs && self.needs_lease(resource) => {
+            Operation::Monitor if runs && self.shared.needs_lease(resource) => {
                 self.leases.hold(resource, None);
             }
             Operation::Monitor if runs && (job.action.agent.is_address() || job.leased) => {
@@ -202,7 +283,7 @@ impl Manager {
             },
         };
         let last = alloc::format!("last-failure-{suffix}");
-        let now = alloc::format!("{}", self.unix());
+        let now = alloc::format!("{}", self.cx.unix());
         alloc::vec![(name, Some(count)), (last, Some(now))]
     }
 
@@ -219,7 +300,7 @@ impl Manager {
             Renewal::Lost if self.leases.is_found(resource) => self.start_in_place(resource),
             Renewal::Lost => self.on_taken_away(resource),
             Renewal::Revoked => self.lapse(resource, "another node revoked this host's leases"),
-            Renewal::TooLate | Renewal::Failed => self.event(Event::NotRenewed {
+            Renewal::TooLate | Renewal::Failed => self.out.event(Event::NotRenewed {
                 resource: resource.to_string(),
                 renewal,
             }),
@@ -228,15 +309,15 @@ impl Manager {
 
     /// Releases resources whose lease has expired.
     pub(crate) fn on_lapsed(&mut self) {
-        for resource in self.leases.lapsed(self.now) {
-            self.event(Event::Lapsed {
+        for resource in self.leases.lapsed(self.cx.now) {
+            self.out.event(Event::Lapsed {
                 resource: resource.clone(),
             });
             let is_known = self
                 .local
                 .last_action_as(&resource, Operation::Start)
                 .is_some();
-            if is_known && self.has_services() && self.is_quorate() {
+            if is_known && self.shared.has_services(self.own) && self.cx.is_quorate() {
                 self.suspended.insert(resource);
             } else {
                 self.lapse(&resource, LEASE_EXPIRED);
@@ -245,23 +326,25 @@ impl Manager {
     }
 
     /// Starts suspended resources again in place, once the ring is back. No member has missed this node, so all still believe that
-    /// they run here, and the services that depend on them are not restarted.
-    fn resume_suspended(&mut self, lease: Duration) {
-        let is_back =
-            self.ring.synchronised && self.is_quorate() && self.leases.is_fresh(self.now, lease);
-        if is_back && !self.suspended.is_empty() {
+    /// they run here, and the services that depend on them are not restarted. Returns true if there are such resources.
+    pub(crate) fn resume_suspended(&mut self, lease: Duration) -> bool {
+        let is_back = self.cx.ring.synchronised
+            && self.cx.is_quorate()
+            && self.leases.is_fresh(self.cx.now, lease);
+        let resumes = is_back && !self.suspended.is_empty();
+        if resumes {
             // They stay suspended until the start begins, as a new transition drops waiting jobs.
             for resource in self.suspended.clone() {
                 self.local.drop_unplanned(&resource);
                 self.start_in_place(&resource);
             }
-            self.begin_local();
         }
+        resumes
     }
 
     /// Reports suspended resources as stopped, as another node may have them now.
     pub(crate) fn give_up_suspended(&mut self) {
-        for resource in core::mem::take(&mut self.suspended) {
+        for resource in core::mem::take(self.suspended) {
             self.local.drop_unplanned(&resource);
             self.lapse(&resource, LEASE_EXPIRED);
         }
@@ -290,14 +373,8 @@ impl Manager {
                 digests,
                 ..start
             });
-            self.emit(ended);
+            self.out.emit(ended);
         }
-    }
-
-    /// Returns true if this node knows what the other members have done with a resource. A ring has quorum before they have told it.
-    pub(crate) fn may_start_in_place(&self, resource: &str) -> bool {
-        let begun = self.view.iter().flat_map(|view| view.in_flight.values());
-        self.is_settled() && begun.flatten().all(|(id, _)| id != resource)
     }
 
     /// Drops the jobs that haven't started, and returns their transition steps. No plan would repeat a start in place, as all members
@@ -308,12 +385,22 @@ impl Manager {
             let resource = &job.action.resource;
             // A start that only adds a lease to what runs without one is queued again anyway.
             let is_due_again = self.suspended.contains(resource)
-                || self.terms.unleased.contains(resource) && self.needs_lease(resource);
+                || self.terms.unleased.contains(resource) && self.shared.needs_lease(resource);
             if job.action.operation == Operation::Start && !is_due_again {
                 self.leases.hold(resource, None);
             }
         }
         dropped.into_iter().filter_map(|job| job.step).collect()
+    }
+
+    /// Drops the jobs that haven't started, and reports their steps as not carried out.
+    pub(crate) fn drop_steps(&mut self) {
+        for step in self.drop_waiting() {
+            self.out.send(&Message::Report(Report {
+                step: Some(step),
+                ..Report::default()
+            }));
+        }
     }
 
     /// Handles a resource that was lost before its lease expired, with the result that its next monitor would have.
@@ -352,17 +439,20 @@ impl Manager {
         }
     }
 
-    pub(crate) fn renew(&mut self) {
-        self.follow_lease_options();
-        let lease = self.terms.in_force;
-        self.resume_suspended(lease);
-        for (resource, until) in self.leases.renewals(self.now, lease) {
-            self.outputs.push_back(Output::Renew { resource, until });
+    /// Clears this node's history of a resource, or of all.
+    pub(crate) fn clean_own(&mut self, resource: Option<&str>) {
+        let mut cleaned: Vec<_> = self.own.resources.keys().cloned().collect();
+        self.own.clean(resource);
+        cleaned.retain(|id| !self.own.resources.contains_key(id));
+        // If the resource is found again, it gets new recurring operations.
+        for id in cleaned {
+            let ended = self.local.cancel_recurring(&id, |_| true);
+            self.out.emit(ended);
         }
     }
 
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.
-    pub(crate) fn lapse(&mut self, resource: &str, reason: &str) {
+    fn lapse(&mut self, resource: &str, reason: &str) {
         self.leases.release(resource);
         let Some(history) = self.held(resource) else {
             return;
@@ -371,8 +461,8 @@ impl Manager {
         let last = history.records().get("last_0");
         let digests = last.map(|last| last.digests.clone()).unwrap_or_default();
         let ended = self.local.cancel_recurring(resource, |_| true);
-        self.emit(ended);
-        self.calls += 1;
+        self.out.emit(ended);
+        *self.calls += 1;
         let found = Outcome::done(ExitCode::NotRunning).because(reason);
         let job = Job {
             step: None,
@@ -391,7 +481,7 @@ impl Manager {
             digests,
             leased: true,
         };
-        let mut record = job.record(self.calls, self.unix());
+        let mut record = job.record(*self.calls, self.cx.unix());
         record.set(&found);
         let resource = resource.to_string();
         self.send_report(Report {
@@ -406,7 +496,6 @@ impl Manager {
 
     /// Stops everything this node holds, since it can no longer follow the other members.
     pub(crate) fn stop_all(&mut self) {
-        self.planning.transition = None;
         self.local.drop_waiting();
         let held: Vec<_> = self.own.holdings().map(ToString::to_string).collect();
         for resource in held {
@@ -419,7 +508,7 @@ impl Manager {
         self.leases.release(resource);
         if let Some(stop) = self.local.last_action_as(resource, Operation::Stop) {
             let ended = self.local.push(stop);
-            self.emit(ended);
+            self.out.emit(ended);
         }
     }
 }

@@ -1,0 +1,347 @@
+//! Answers of the executor, timeouts and leaving, and the work that follows each input: plans, steps, jobs and renewals.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use ringwright_cib::primitive::base_id;
+
+use crate::graph::{Step, Transition, Work};
+use crate::io::{AbandonReason, Event, Input, Output};
+use crate::local::{ExecutorRequest, Job};
+use crate::plan::Planned;
+use crate::plan::gate::{Gatekeeper, Obstacles};
+use crate::plan::leaving::Leaving;
+use crate::resource::{AttemptId, Operation, Outcome};
+use crate::shared::report::Report;
+use crate::sync::message::Message;
+use crate::{Instant, Manager, fencing};
+
+/// Maximum number of consecutive plans that end at once, before a pause. Two are normal: one clears old failures.
+const PLANS_MAX: u32 = 10;
+
+impl Manager {
+    /// Handles an answer or a request.
+    pub fn handle_input(&mut self, now: Instant, input: Input) {
+        self.cx.now = now;
+        match input {
+            Input::Done { attempt, outcome } => self.on_done(attempt, outcome),
+            Input::Renewed {
+                resource,
+                until,
+                renewal,
+            } => self.resources().on_renewed(&resource, until, renewal),
+            Input::Revoked { attempt } => {
+                if let Some(node) = self.others.on_revoked(now, attempt) {
+                    self.out.event(Event::Revoked { node });
+                }
+            }
+            Input::Stored(mark) => {
+                self.storage
+                    .on_durable(&self.cx, &self.shared, &mut self.out, mark);
+            }
+            Input::Change { id, change } => self.changes().ask(id, change),
+        }
+        self.run_pending();
+    }
+
+    /// Returns the latest time at which to call [`Manager::handle_timeout`].
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let lease = self.terms.hold_lease(&self.shared, &self.leases);
+        [
+            self.local
+                .poll_timeout()
+                .filter(|at| at.as_nanos() < u64::MAX),
+            self.leases.poll_timeout(self.cx.now, lease),
+            self.vouching.poll_timeout(&self.cx, &self.leases, lease),
+            self.tickets.poll_timeout(),
+            self.retries.poll_timeout(self.cx.now),
+            self.fencing.poll_timeout(),
+            self.planning
+                .driver_timeout(&self.cx, &self.shared, &self.fencing),
+            self.callers.poll_timeout(),
+            self.departure().poll_timeout(),
+            self.join_deadline(),
+            self.cx
+                .ring
+                .newcomers
+                .poll_timeout()
+                .filter(|_| self.cx.ring.synchronised),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
+    }
+
+    /// Handles expired timers.
+    pub fn handle_timeout(&mut self, now: Instant) {
+        self.cx.now = now;
+        self.end_wait_for_newcomers();
+        self.resources().on_lapsed();
+        if let Some(lease) = self.terms.hold_lease(&self.shared, &self.leases) {
+            self.vouching
+                .ask_for_vouchers(&self.cx, &self.leases, lease);
+        }
+        self.callers.answer_late_stores(&self.cx, &mut self.out);
+        self.resources().end_overdue();
+        self.planning
+            .drive(&self.cx, &self.shared, &mut self.fencing, &mut self.out);
+        self.run_pending();
+        let stays = self.departure().blocker();
+        if let (Some(leaving), Some(stays)) = (&mut self.leaving, stays) {
+            leaving.report_once(&mut self.out, stays);
+        }
+    }
+
+    /// Starts leaving the cluster. The resources held by this node are stopped first.
+    pub fn leave(&mut self, now: Instant) {
+        self.cx.now = now;
+        if self.leaving.is_some() {
+            return;
+        }
+        self.leaving = Some(Leaving::new(now, &self.own));
+        let value = Some(alloc::format!("{}", self.cx.unix()));
+        self.own.set("shutdown", value.as_deref());
+        self.out.send(&Message::Report(Report {
+            attributes: alloc::vec![("shutdown".into(), value)],
+            ..Report::default()
+        }));
+        self.run_pending();
+    }
+
+    /// Refuses changes from now on, since this node leaves the ring. Until then agents may set attributes while they stop.
+    pub fn finish_leaving(&mut self) {
+        if let Some(leaving) = &mut self.leaving {
+            leaving.finish();
+        }
+        self.callers.refuse_all(&mut self.out);
+    }
+
+    /// Plans, starts and outputs everything that can be done now.
+    pub(super) fn run_pending(&mut self) {
+        self.fencer().poll();
+        self.planning.plans = 0;
+        while self.advance() {}
+        self.begin_local();
+        self.renew();
+        self.terms_handler().state_terms();
+        self.watchdog_handler().update();
+        self.tickets
+            .replace(&self.cx, &self.local, &self.leases, &mut self.out);
+        if self.cx.is_quorate() && !self.planning.dirty && self.leaving.is_none() {
+            let is_at_work_on = |resource: &str| self.planning.is_at_work_on(&self.cx, resource);
+            self.retries.try_again(
+                &self.cx,
+                &self.shared,
+                &self.own,
+                &mut self.out,
+                is_at_work_on,
+            );
+        }
+    }
+
+    /// Advances the transition. Returns true if anything changed.
+    fn advance(&mut self) -> bool {
+        if !self.cx.is_settled() {
+            return false;
+        }
+        let ready = self.planning.unfinished.begin(self.cx.now);
+        if !ready.is_empty() {
+            for (number, step) in ready {
+                self.begin_step(number, &step);
+            }
+            return true;
+        }
+        if let Some(transition) = &mut self.planning.transition {
+            let number = transition.number();
+            let ready = transition.begin(self.cx.now);
+            if ready.is_empty() {
+                if !transition.is_over() {
+                    if transition.abandoned().is_some() {
+                        self.planning.unfinished.wait_for_running(&self.cx);
+                    }
+                    return false;
+                }
+                if let Some(transition) = self.planning.transition.take() {
+                    self.end_transition(&transition);
+                }
+                return true;
+            }
+            for step in ready {
+                self.begin_step(number, &step);
+            }
+            return true;
+        }
+        if !self.planning.dirty
+            || self.join_deadline().is_some()
+            || !self.planning.unfinished.may_plan(&self.cx)
+        {
+            return false;
+        }
+        self.planning.dirty = false;
+        self.planning.plans += 1;
+        if self.planning.plans > PLANS_MAX {
+            self.fencing.retry_at = Some(self.transitions().plan_later());
+            return false;
+        }
+        self.plan();
+        self.planning.dirty || self.planning.transition.is_some()
+    }
+
+    /// Makes a plan, and turns its steps into the current transition.
+    fn plan(&mut self) {
+        let Some(Planned {
+            graph,
+            spared,
+            impossible,
+        }) = self.transitions().make_plan()
+        else {
+            return;
+        };
+        self.fencing.spared = spared;
+        let members = self.cx.members().iter().copied();
+        let begun: Vec<_> = members
+            .filter(|node| self.planning.fence_steps(*node).next().is_some())
+            .collect();
+        if self.fence_recorder().drop_refused_requests(&begun) {
+            // This plan counts on the fencings.
+            self.planning.dirty = true;
+            return;
+        }
+        if self.transitions().accept_plan(&graph, impossible) {
+            self.terms_handler().expect_leases(&graph);
+            self.transitions().begin_transition(graph);
+        }
+    }
+
+    pub(super) fn end_transition(&mut self, transition: &Transition) {
+        let (number, abandoned) = (transition.number(), transition.abandoned());
+        self.transitions().forget_transition(abandoned);
+        if let Some(view) = &mut self.cx.view {
+            match abandoned {
+                None if transition.acts() => view.disturbed = 0,
+                Some(AbandonReason::Attribute) => view.disturbed += 1,
+                _ => {}
+            }
+        }
+        self.out.event(Event::Ended {
+            transition: number,
+            abandoned,
+        });
+        self.clean_up();
+    }
+
+    fn begin_step(&mut self, number: u32, step: &Step) {
+        match &step.work {
+            Work::Point(_) | Work::Cancel { .. } | Work::Forgive { .. } | Work::Forget { .. } => {
+                self.transitions().apply_step(number, step);
+            }
+            Work::Agent {
+                node,
+                action,
+                expected,
+                digests,
+            } => {
+                if action.operation == Operation::Stop {
+                    self.shared.offer_to_successor(*node, &action.resource);
+                }
+                if *node == self.cx.me {
+                    let leased = &self.shared.base.dependents().leased;
+                    let leased = leased.contains(base_id(&action.resource));
+                    let job = Job {
+                        step: Some((number, step.id)),
+                        action: self.local.with_started_agent(action),
+                        expected: *expected,
+                        digests: digests.clone(),
+                        leased,
+                    };
+                    self.resources().queue_job(job);
+                }
+            }
+            Work::Fence {
+                target,
+                operation,
+                plan,
+            } => {
+                if plan.by == self.cx.me {
+                    self.fencer()
+                        .fence((number, step.id), *target, *operation, plan.clone());
+                }
+            }
+        }
+    }
+
+    /// Begins the queued jobs that may begin, and works on what the other jobs wait for.
+    pub(super) fn begin_local(&mut self) {
+        let gatekeeper = Gatekeeper {
+            cx: &self.cx,
+            shared: &self.shared,
+            retries: &self.retries,
+            leases: &self.leases,
+            terms: &self.terms,
+            others: &self.others,
+            network_checks: &self.network_checks,
+            vouching: &self.vouching,
+            watchdog: &self.watchdog,
+        };
+        let mut obstacles = Obstacles::default();
+        let begun = self
+            .local
+            .begin(self.cx.now, |job| gatekeeper.gate(job, &mut obstacles));
+        for it in &begun {
+            let ExecutorRequest::Act(action) = it else {
+                continue;
+            };
+            self.planning.reported_waits.remove(&action.resource);
+            self.resources().on_begun(action);
+        }
+        if !begun.is_empty() {
+            // The executor hears of a service before its agent runs.
+            self.watchdog_handler().update();
+        }
+        let answered = begun.iter().filter_map(|it| match it {
+            ExecutorRequest::Act(action) => Some((action.attempt, fencing::answer(action)?)),
+            ExecutorRequest::Cancel(_) | ExecutorRequest::Drop(_) => None,
+        });
+        let answered: BTreeMap<_, _> = answered.collect();
+        let asked = begun
+            .into_iter()
+            .filter(|it| !matches!(it, ExecutorRequest::Act(action) if answered.contains_key(&action.attempt)));
+        self.out.emit(asked.collect());
+        for (attempt, outcome) in answered {
+            self.on_done(attempt, outcome);
+        }
+        self.waits().remove_obstacles(obstacles);
+    }
+
+    /// Handles an executor's answer.
+    fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
+        // Expire leases first: a resource that is then found stopped hasn't failed.
+        self.resources().on_lapsed();
+        if self.fencer().on_answer(attempt, &outcome) || self.network_checks.on_done(attempt) {
+            return;
+        }
+        if let Some(ended) = self.local.done(self.cx.now, attempt, outcome) {
+            self.resources().on_ended(ended);
+        }
+    }
+
+    /// Renews this node's leases, and starts resources in place whose lease has to begin or end.
+    pub(super) fn renew(&mut self) {
+        // Running resources start again in place if they have a lease and shouldn't, or the other way round.
+        let changed = self.terms_handler().review_lease_options();
+        for resource in &changed {
+            self.resources().start_in_place(resource);
+        }
+        if !changed.is_empty() {
+            self.begin_local();
+        }
+        let lease = self.terms.in_force;
+        if self.resources().resume_suspended(lease) {
+            self.begin_local();
+        }
+        for (resource, until) in self.leases.renewals(self.cx.now, lease) {
+            self.out.push(Output::Renew { resource, until });
+        }
+    }
+}
