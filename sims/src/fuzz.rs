@@ -12,7 +12,7 @@ use ringwright_node::{
 use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, Floor, Frame, Header, HoldCancel, Join, Mcast, MergeDetect, Motion,
+    Commit, CommitEntry, Extension, Floor, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
     RetransmitRequest, Token,
 };
 
@@ -272,10 +272,10 @@ impl SingleNode {
             _ => Frame::HoldCancel(HoldCancel {
                 header,
                 ring_id,
-                motion: floor(script).map(|floor| match floor.holder {
-                    NodeId(0) if floor.serial % 2 == 0 => Motion::Ask,
-                    NodeId(0) => Motion::Hears(script.nodes()),
-                    _ => Motion::Hand(floor, script.number(seq)),
+                extension: floor(script).map_or(Extension::None, |floor| match floor.holder {
+                    NodeId(0) if floor.serial % 2 == 0 => Extension::FloorRequest,
+                    NodeId(0) => Extension::Hears(script.nodes()),
+                    _ => Extension::FloorGrant(floor, script.number(seq)),
                 }),
             }),
         }

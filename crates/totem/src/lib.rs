@@ -53,14 +53,20 @@ extern crate alloc;
 extern crate std;
 
 pub mod cmap;
+mod detector;
 mod engine;
+mod event;
 pub mod group;
 mod id;
+mod lists;
 pub mod quorum;
+mod random;
 pub mod ring;
 #[doc(hidden)]
 pub mod sync;
 mod time;
+mod timers;
+mod timing;
 #[doc(hidden)]
 pub mod wire;
 

@@ -9,9 +9,8 @@ use proptest::prelude::*;
 use ringwright_totem::wire::packet::{PACKET_HEADER_LEN, PIECE_OVERHEAD, Packet};
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
-    Commit, CommitEntry, ENCAPSULATED, Floor, Frame, Header, HoldCancel, Join, Kind,
-    MCAST_HEADER_LEN, Malformed, Mcast, MergeDetect, Motion, NORMAL, RTR_MAX, RetransmitRequest,
-    Token,
+    Commit, CommitEntry, ENCAPSULATED, Extension, Floor, Frame, Header, HoldCancel, Join, Kind,
+    MCAST_HEADER_LEN, Malformed, Mcast, MergeDetect, NORMAL, RTR_MAX, RetransmitRequest, Token,
 };
 use ringwright_totem::{NodeId, RingId};
 
@@ -239,16 +238,16 @@ fn floor() -> impl Strategy<Value = Floor> {
 }
 
 fn hold_cancel() -> impl Strategy<Value = Frame> {
-    let motion = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
-        0 => Motion::Ask,
-        _ if seq % 2 == 0 => Motion::Hears(vec![floor.holder; seq as usize % 5]),
-        _ => Motion::Hand(floor, seq),
+    let extension = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
+        0 => Extension::FloorRequest,
+        _ if seq % 2 == 0 => Extension::Hears(vec![floor.holder; seq as usize % 5]),
+        _ => Extension::FloorGrant(floor, seq),
     });
-    (header(), ring(), proptest::option::of(motion)).prop_map(|(header, ring_id, motion)| {
+    (header(), ring(), proptest::option::of(extension)).prop_map(|(header, ring_id, extension)| {
         Frame::HoldCancel(HoldCancel {
             header,
             ring_id,
-            motion,
+            extension,
         })
     })
 }

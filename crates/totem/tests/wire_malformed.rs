@@ -162,7 +162,7 @@ fn foreign_frames_are_identified() {
     let ours = HoldCancel {
         header: Header::new(NodeId(1)),
         ring_id: RING,
-        motion: None,
+        extension: ringwright_totem::wire::Extension::None,
     }
     .encode();
     for (start, foreign) in [

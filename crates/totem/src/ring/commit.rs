@@ -6,11 +6,12 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::context::Context;
-use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
-use super::timers::Timer;
 use super::{Output, Phase};
+use crate::detector::Forming;
+use crate::event::{Event, GatherReason};
+use crate::timers::Timer;
 use crate::wire::{self, CommitEntry, Join};
 use crate::{Instant, NodeId};
 
@@ -90,7 +91,7 @@ impl Commit {
         }
         let mut hop = Hop::to(members[token.memb_index % members.len()]);
         hop.send_commit(cx, &mut token);
-        cx.start(Timer::TokenLoss, cx.loss());
+        cx.await_token(Duration::ZERO);
         Some(Phase::Commit(Self {
             members,
             hop,
@@ -116,43 +117,17 @@ impl Commit {
     /// block the token if it knows more nodes than we do or has declared another member failed. corosync ignores the latter
     /// senders and waits for the token timeout, as does a node without `detect_suspect_timeout`.
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        let from = join.system_from;
         let gathers_again = concerns(cx, &self.members, join);
-        let is_heeded = cx.configured.suspect_timeout().is_some() && self.members.contains(&from);
-        let accuses = is_heeded && self.is_accused(cx, join);
-        let refuses = accuses || is_heeded && !cx.lists.cover(&join.proc_list, &[]);
+        let ring = Forming {
+            members: &self.members,
+            began: self.began,
+            successor: (!gathers_again).then_some(self.hop.target),
+        };
+        let (accuses, refuses) = cx.detect(|rules| rules.blocks_commit(&ring, join));
         let news = (gathers_again || refuses) && gather::learn(cx, join, cx.now);
-        // An outsider that still gathers, long after this node sent it the token, doesn't hear this node.
-        let swallows = from == self.hop.target
-            && !gathers_again
-            && cx.has_tried_in_vain(from)
-            && cx.has_waited_half();
-        let news = swallows && cx.fail(from) || news;
-        let blocks = accuses && self.is_disputed(cx, from) || is_heeded && cx.stays_deaf(from);
-        if cx.is_from_deaf(join) || is_heeded && join.failed_list.contains(&cx.me) {
-            // Perhaps it only misses this node, or all, because they have passed on the token.
-            cx.answer_call(from);
-        }
+        let blocks = cx.detect(|rules| rules.abandons_commit(&ring, join, accuses));
         (gathers_again || news || blocks)
             .then(|| Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit)))
-    }
-
-    /// Returns true if the sender has declared a third member failed. Ignores early JOINs, which may predate the sender's
-    /// agreement. A patient ring only heeds corosync, or it would report that member's loss before corosync does. An outsider is no loss.
-    fn is_accused(&self, cx: &Context, join: &Join) -> bool {
-        let is_third = |node: &NodeId| *node != cx.me && self.members.contains(node);
-        let early = (cx.join_interval() * 3).max(cx.pace.delay(cx.now) * 2);
-        let has_waited = !cx.mode.is_patient() || cx.stances.is_corosync(join.system_from);
-        let is_heeded =
-            |node: &NodeId| is_third(node) && (has_waited || cx.has_tried_in_vain(*node));
-        cx.now >= self.began + early && join.failed_list.iter().any(is_heeded)
-    }
-
-    /// Returns true if `accuser` keeps declaring a member failed. Only nodes that gather can tell which of the two is alive.
-    fn is_disputed(&self, cx: &Context, accuser: NodeId) -> bool {
-        let members = self.members.iter();
-        let mut times = members.filter_map(|node| cx.disputes.since(accuser, *node));
-        times.any(|since| !cx.is_recent(since))
     }
 
     pub(super) fn retransmit(&mut self, cx: &mut Context) {

@@ -2,8 +2,8 @@
 
 use alloc::vec::Vec;
 
-use super::timing::Timing;
 use crate::NodeId;
+use crate::timing::Timing;
 
 /// Configuration of a ring.
 #[doc(hidden)]

@@ -1,30 +1,25 @@
 //! State shared by all phases.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::arrivals::Arrivals;
-use super::disputes::Disputes;
-use super::event::Event;
-use super::lists::{self, Lists};
-use super::mode::{Cause, DEAF, HEARS_FEW, Mode, Stance, Stances};
-use super::outsiders::Outsiders;
-use super::outsiders::clique::Clique;
-use super::pace::Pace;
-use super::pings::Pings;
 use super::seq::Seq;
 use super::sequence::reservation::Reservation;
 use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
-use super::suspicion::{Reason, Suspicions};
-use super::timers::{Timer, Timers};
-use super::timing::Timing;
 use super::window::{Insert, Stored, Window};
 use super::{Output, RingConfig, Source, Stats, Target, Visits};
+use crate::detector::{Detector, Rules, Scale, Verdict, View};
+use crate::event::Event;
+use crate::lists::{self, Lists};
+use crate::random::Random;
+use crate::timers::{Timer, Timers};
+use crate::timing::Timing;
+use crate::timing::mode::{DEAF, Mode, Stance};
 use crate::wire::{
-    Arena, Commit, HEADER_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast, Motion, Token,
+    Arena, Commit, Extension, HEADER_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast, Token,
 };
 use crate::{Instant, NodeId, RingId};
 
@@ -52,15 +47,9 @@ pub(super) struct Context {
     /// Nodes removed from the nodelist. They are ignored, but other nodes may still list them, and their messages on a shared ring
     /// are valid.
     former: Vec<NodeId>,
-    /// The timers as configured, and as they apply in the present mode.
-    pub(super) configured: Timing,
+    /// The timers as they apply in the present mode.
     pub(super) timing: Timing,
-    pub(super) mode: Mode,
-    pub(super) stances: Stances,
-    /// What runs on this node that needs patience.
-    pub(super) need: Option<Cause>,
-    /// Attempts to form a ring that have failed since the last one was installed.
-    pub(super) failed_attempts: u32,
+    pub(super) detector: Detector,
     /// `None` if each ring sequence is stored when it is needed.
     pub(super) reservation: Option<Reservation>,
     pub(super) now: Instant,
@@ -72,25 +61,9 @@ pub(super) struct Context {
     claims: Claims,
     pub(super) installed: Installed,
     pub(super) lists: Lists,
-    /// Time until which failed lists from other nodes are ignored, since they may be outdated.
-    pub(super) ignore_failures_until: Instant,
-    /// Number of times failed nodes were reinstated since the last ring or consensus timeout.
-    pub(super) reinstatements: u32,
-    /// The time of the first of them.
-    pub(super) reinstating_since: Instant,
-    /// Nodes of the last reinstatement, and nodes that have since sent a JOIN without any of them in its failed list.
-    pub(super) reinstated: BTreeSet<NodeId>,
-    pub(super) agreeing: BTreeSet<NodeId>,
     /// True if this node declared itself failed and will form a ring of its own next.
     pub(super) failed_to_receive: bool,
     pub(super) timers: Timers,
-    pub(super) suspicions: Suspicions,
-    pub(super) outsiders: Outsiders,
-    pub(super) clique: Clique,
-    pub(super) arrivals: Arrivals,
-    pub(super) disputes: Disputes,
-    pub(super) pace: Pace,
-    pub(super) pings: Pings,
     pub(super) stats: Stats,
     #[cfg_attr(feature = "snapshot", serde(skip))]
     pub(super) outputs: VecDeque<Output>,
@@ -108,10 +81,6 @@ pub(super) struct Context {
     /// When this node last sent a JOIN to all, and its last JOIN to anybody.
     pub(super) last_join: Instant,
     pub(super) join_sent: Bytes,
-    /// Whether a JOIN has said that this node is deaf, and none to all has taken that back.
-    pub(super) said_deaf: bool,
-    /// When a frame of another node last arrived.
-    pub(super) last_received: Instant,
     /// Bytes of the messages that were sent and received since the last visit of a token.
     pub(super) carried: usize,
     /// Number of messages multicast since startup.
@@ -121,11 +90,9 @@ pub(super) struct Context {
     paused: bool,
     /// True if JOINs were discarded after a pause since a token last came from another node.
     has_drained: bool,
-    /// When this node's last pause or outage ended.
-    pub(super) returned: Option<Instant>,
     /// When late decisions about other nodes were postponed, until the next decisions.
     postponed: Option<Instant>,
-    random: u64,
+    pub(super) random: Random,
 }
 
 impl Context {
@@ -145,12 +112,8 @@ impl Context {
             me,
             nodes,
             former: Vec::new(),
-            configured: config.timing.clone(),
+            detector: Detector::new(config.timing.clone(), now),
             timing: config.timing,
-            mode: Mode::Fast,
-            stances: Stances::default(),
-            need: None,
-            failed_attempts: 0,
             reservation: None,
             now,
             ring_id,
@@ -158,20 +121,8 @@ impl Context {
             claims: Claims::default(),
             installed,
             lists: Lists::default(),
-            ignore_failures_until: now,
-            reinstatements: 0,
-            reinstating_since: now,
-            reinstated: BTreeSet::new(),
-            agreeing: BTreeSet::new(),
             failed_to_receive: false,
             timers: Timers::default(),
-            suspicions: Suspicions::default(),
-            outsiders: Outsiders::default(),
-            clique: Clique::default(),
-            arrivals: Arrivals::default(),
-            disputes: Disputes::default(),
-            pace: Pace::default(),
-            pings: Pings::default(),
             stats: Stats::default(),
             outputs: VecDeque::new(),
             arena: Arena::default(),
@@ -181,22 +132,19 @@ impl Context {
             spreading: None,
             last_join: now,
             join_sent: Bytes::new(),
-            said_deaf: false,
-            last_received: now,
             carried: 0,
             sent: 0,
             running: now,
             paused: false,
             has_drained: false,
-            returned: None,
             postponed: None,
-            random: seed,
+            random: Random(seed),
         };
         if config.reserves {
             cx.reserve_anew();
         }
         cx.review_mode();
-        if cx.mode == Mode::Fast {
+        if cx.detector.modes.mode == Mode::Fast {
             // Any other mode was reported as a change.
             cx.report_mode();
         }
@@ -206,7 +154,7 @@ impl Context {
 
     /// Records an accepted token of the ring that is installed or being formed.
     pub(super) fn note_visit(&mut self) {
-        self.suspicions.forget();
+        self.detect(|rules| rules.on_token_accepted());
         self.has_drained &= self.lists.proc().len() == 1;
         let Self { lists, claims, .. } = self;
         claims.drop_members(|node| lists.is_candidate(node));
@@ -247,7 +195,9 @@ impl Context {
     /// Records that the token was declared lost.
     pub(super) fn lose_token(&mut self) {
         if let Some(visits) = self.visits {
-            self.pace.lose(visits.accepted, self.installed.ring_id);
+            self.detector
+                .pace
+                .lose(visits.accepted, self.installed.ring_id);
         }
     }
 
@@ -258,7 +208,9 @@ impl Context {
         } = &self.installed;
         let own = (*ring_id, members.len());
         let rings = token.members.iter().map(|(_, entry)| entry.ring_id);
-        self.pace.form(self.now, self.timing.token, own, rings);
+        self.detector
+            .pace
+            .form(self.now, self.timing.token, own, rings);
     }
 
     /// Records how long this process was paused. It should run at least once every `pause_period`.
@@ -266,43 +218,10 @@ impl Context {
         let late = self.now.since(self.running);
         let late = late.saturating_sub(self.pause_period());
         if late <= self.timing.token {
-            self.pace.note(self.now, late);
-            self.pace.note_lateness(self.now, late);
+            self.detector.pace.note(self.now, late);
+            self.detector.pace.note_lateness(self.now, late);
         }
         self.running = self.now;
-    }
-
-    /// Returns true if less than half of `detect_silence` is left until the token is declared lost.
-    pub(super) fn is_token_overdue(&self) -> bool {
-        let lost = self.timers.at(Timer::TokenLoss);
-        let left = lost.map(|at| at.since(self.now));
-        left.is_some_and(|left| left < self.timing.detection.silence / 2)
-    }
-
-    /// Records a JOIN.
-    pub(super) fn note_join(&mut self, join: &Join) {
-        let node = join.system_from;
-        if node != self.me {
-            let stance = join.header.encapsulated & !(DEAF | HEARS_FEW);
-            self.note_stance(node, Stance::decode(stance));
-        }
-        let is_deaf = self.is_from_deaf(join);
-        self.arrivals.set_deaf(node, is_deaf, self.now);
-        if !is_deaf {
-            self.suspicions.hear(node, self.now, &self.timing);
-        }
-        if self.is_member(node) && !self.predates_ring(join) {
-            if is_deaf {
-                self.suspicions.add(node, self.now, Reason::Silent);
-            }
-            self.disputes
-                .on_join(join, self.me, &self.installed.members, self.now);
-        }
-        if join.is_leave() {
-            self.outsiders.leave(node);
-        } else {
-            self.outsiders.on_join(node, self.now);
-        }
     }
 
     /// Returns true if a node is on the installed ring.
@@ -314,16 +233,6 @@ impl Context {
     /// resolved.
     pub(super) fn predates_ring(&self, join: &Join) -> bool {
         self.is_member(join.system_from) && join.ring_seq < self.installed.ring_id.seq
-    }
-
-    /// Declares a candidate failed. Returns true if it was not failed before.
-    pub(super) fn fail(&mut self, node: NodeId) -> bool {
-        let news = self.lists.add_failed(node);
-        if news {
-            self.outsiders.on_failed(node);
-            self.disputes.blame(node, self.now);
-        }
-        news
     }
 
     /// Returns true if the ring sequence of a JOIN is plausible for its sender.
@@ -339,7 +248,7 @@ impl Context {
     /// of such a ring do this when they leave it.
     pub(super) fn renumber(&mut self) {
         if self.ring_id.seq > RING_SEQ_MAX {
-            let seq = 1 + self.next_random() % LEAP_MAX;
+            let seq = 1 + self.random.next() % LEAP_MAX;
             self.ring_id = RingId::new(self.me, seq);
             self.ring_seq_high = seq;
             if self.reservation.is_some() {
@@ -367,13 +276,12 @@ impl Context {
         self.former.retain(|node| !nodes.contains(node));
         self.former.sort_unstable();
         self.former.dedup();
-        self.configured = timing.clone();
-        let before = (self.mode, self.timing.pause_survived());
+        self.detector.modes.configured = timing.clone();
+        let before = (self.detector.modes.mode, self.timing.pause_survived());
         self.review_mode();
-        if before.0 == self.mode && before.1 != self.timing.pause_survived() {
+        if before.0 == self.detector.modes.mode && before.1 != self.timing.pause_survived() {
             self.report_mode();
         }
-        self.outsiders.forget();
         // With a shorter period, the time since the last expiry might look like a pause.
         self.running = self.now;
         self.start(Timer::Pause, self.pause_period());
@@ -410,12 +318,12 @@ impl Context {
         }
     }
 
-    pub(super) fn send_hold_cancel(&mut self, to: Target, motion: Option<Motion>) {
+    pub(super) fn send_hold_cancel(&mut self, to: Target, extension: Extension) {
         self.stats.token_hold_cancel_tx += 1;
         let frame = HoldCancel {
             header: Header::new(self.me),
             ring_id: self.ring_id,
-            motion,
+            extension,
         };
         let mut w = self.arena.writer(frame.encoded_len());
         frame.write(&mut w);
@@ -439,12 +347,12 @@ impl Context {
     ) {
         self.stats.memb_join_tx += 1;
         if to == Target::All {
-            (self.last_join, self.said_deaf) = (self.now, false);
+            self.last_join = self.now;
         }
         let mut join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
-                encapsulated: self.stance().encode(),
+                encapsulated: self.detector.modes.stance().encode(),
                 ..Header::new(header_node)
             },
             system_from: self.me,
@@ -452,16 +360,16 @@ impl Context {
             proc_list: proc.to_vec(),
             failed_list: failed.to_vec(),
         };
-        if !failed.is_empty() && !join.is_leave() && self.hears_few() {
-            join.header.encapsulated |= HEARS_FEW;
-        }
+        let is_leave = join.is_leave();
+        let flags =
+            self.detect(|rules| rules.join_flags(to == Target::All, is_leave, !failed.is_empty()));
+        join.header.encapsulated |= flags & !DEAF;
         self.join_sent = join.encode();
-        if self.is_deaf() && !join.is_leave() {
-            join.header.encapsulated |= DEAF;
-            self.said_deaf = true;
-            self.send(to, join.encode());
-        } else {
+        if flags & DEAF == 0 {
             self.send(to, self.join_sent.clone());
+        } else {
+            join.header.encapsulated |= DEAF;
+            self.send(to, join.encode());
         }
     }
 
@@ -572,7 +480,7 @@ impl Context {
     pub(super) fn note_lateness(&mut self, now: Instant) {
         if let Some(due) = self.timers.next() {
             let lateness = now.since(due).min(self.timing.token);
-            self.pace.note_lateness(now, lateness);
+            self.detector.pace.note_lateness(now, lateness);
         }
     }
 
@@ -598,24 +506,10 @@ impl Context {
 
     pub(super) fn on_pause_timer(&mut self) {
         self.paused = self.now.since(self.running) > self.pause_limit();
-        if self.paused {
-            self.returned = Some(self.now);
-        }
         self.note_pause();
         self.start(Timer::Pause, self.pause_period());
-        self.report_heard();
-    }
-
-    /// Says whom this node hears, if it is stranded and could join a ring. That needs no timer of its own.
-    fn report_heard(&mut self) {
-        if let Some(heard) = self
-            .clique
-            .poll(self.me, self.nodes.len(), self.now, &self.timing)
-            && self.now < self.last_received + self.timing.token
-            && !self.is_disk_stuck(self.timing.consensus)
-        {
-            self.send_hold_cancel(Target::All, Some(Motion::Hears(heard)));
-        }
+        let was_paused = self.paused;
+        self.detect(|rules| rules.on_pause_check(was_paused));
     }
 
     /// Returns true if this process was paused for more than half the token loss timeout and has not caught up since. Resets the
@@ -629,14 +523,114 @@ impl Context {
         paused && !core::mem::replace(&mut self.has_drained, true)
     }
 
-    /// Returns the next random number, by xorshift64* from the initial seed.
-    pub(super) fn next_random(&mut self) -> u64 {
-        let mut x = self.random | 1;
-        x ^= x >> 12;
-        x ^= x << 25;
-        x ^= x >> 27;
-        self.random = x;
-        x.wrapping_mul(0x2545_F491_4F6C_DD1D)
+    /// Passes observations or a question to the detector, and carries out its verdicts.
+    pub(super) fn detect<R>(&mut self, observe: impl FnOnce(&mut dyn Rules) -> R) -> R {
+        let mut view = View {
+            now: self.now,
+            me: self.me,
+            nodes: &self.nodes,
+            installed: self.installed.ring_id,
+            members: &self.installed.members,
+            is_native: self.installed.is_native,
+            ring_seq: self.ring_id.seq,
+            last_visit: self.visits.map(|it| it.accepted),
+            failed_to_receive: self.failed_to_receive,
+            is_disk_stuck: self.is_disk_stuck(self.timing.consensus),
+            timing: &self.timing,
+            modes: &self.detector.modes,
+            pace: &mut self.detector.pace,
+            ignore_failures_until: &mut self.detector.ignore_failures_until,
+            lists: &mut self.lists,
+            timers: &mut self.timers,
+            random: &mut self.random,
+            verdicts: Vec::new(),
+        };
+        let result = self.detector.peers.apply(&mut view, observe);
+        for verdict in view.verdicts {
+            match verdict {
+                Verdict::Ping(node) => self.output(Output::Ping(node)),
+                Verdict::Probe(to, meaning) => self.send_hold_cancel(to, meaning),
+                Verdict::SendJoin => self.send_join_spaced(),
+                Verdict::RepeatJoin(to) => self.repeat_last_join(to),
+                Verdict::ConsensusTimeout => self.stats.consensus_timeouts += 1,
+                Verdict::Event(event) => self.event(event),
+            }
+        }
+        result
+    }
+
+    /// Sends the last JOIN again. A new one would tell from its ring sequence that this node has given up the commit token.
+    fn repeat_last_join(&mut self, to: NodeId) {
+        if !self.is_disk_stuck(self.timing.consensus) && !self.join_sent.is_empty() {
+            self.stats.memb_join_tx += 1;
+            self.unicast(to, self.join_sent.clone());
+        }
+    }
+
+    /// Sends a frame to all other nodes that makes other rings merge with this one. A lone node that has received nothing for
+    /// `token` sends a hold cancel instead, which disturbs no ring. Another such node that hears it announces itself again.
+    pub(super) fn publish(&mut self, mut bytes: Bytes) {
+        if !self.detect(|rules| rules.may_announce()) {
+            let call = HoldCancel {
+                header: Header::new(self.me),
+                ring_id: self.ring_id,
+                extension: Extension::Isolated,
+            };
+            bytes = call.encode();
+        }
+        self.output(Output::Transmit {
+            to: Target::All,
+            bytes,
+        });
+    }
+
+    pub(super) fn scale(&self) -> Scale {
+        self.detector.scale(self.lists.proc().len(), self.now)
+    }
+
+    /// Starts the timeout for a token, which may `rest` on its way.
+    pub(super) fn await_token(&mut self, rest: Duration) {
+        let timeout = self.detect(|rules| rules.token_timeout()) + rest;
+        self.start(Timer::TokenLoss, timeout.min(self.timing.token));
+    }
+
+    /// Records what a node says about the mode.
+    pub(super) fn note_stance(&mut self, node: NodeId, stance: Stance) {
+        if self.detector.modes.stances.set(node, stance) {
+            self.review_mode();
+        }
+    }
+
+    /// Determines the mode from the members and the candidates for the next ring.
+    pub(super) fn review_mode(&mut self) {
+        let mut nodes = Vec::from([self.me]);
+        nodes.extend(self.installed.members.iter().chain(self.lists.proc()));
+        let before = self.detector.modes.review(self.me, &nodes);
+        let mode = self.detector.modes.mode;
+        self.timing = self.detector.modes.configured.in_mode(mode);
+        if mode.is_patient() && !before.is_patient() {
+            // Deadlines that were set early move to corosync's.
+            self.detect(|rules| rules.on_patience());
+            for timer in [Timer::Suspicion, Timer::Call, Timer::Ping] {
+                self.timers.cancel(timer);
+            }
+            if self.timers.is_set(Timer::TokenLoss) {
+                self.start(Timer::TokenLoss, self.timing.token);
+            }
+        }
+        let without_node = |mode| match mode {
+            Mode::Fast => None,
+            Mode::FastDespite(_, cause) => Some((false, cause)),
+            Mode::Patient(_, cause) => Some((true, cause)),
+        };
+        if without_node(mode) != without_node(before) {
+            self.report_mode();
+        }
+    }
+
+    fn report_mode(&mut self) {
+        let pause = self.timing.pause_survived();
+        self.event(Event::Mode(self.detector.modes.mode, pause));
     }
 
     pub(super) fn check(&self) {

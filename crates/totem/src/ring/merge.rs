@@ -1,9 +1,9 @@
 //! Decides when a frame from outside the ring leads to a merge.
 
-use super::event::GatherReason;
 use super::sequence::{LEAP_MAX, RING_SEQ_MAX};
 use super::{Phase, Ring};
 use crate::NodeId;
+use crate::event::GatherReason;
 use crate::wire::MergeDetect;
 
 impl Ring {
@@ -18,16 +18,6 @@ impl Ring {
                 GatherReason::MergeDuringGather,
             );
         }
-    }
-
-    /// Returns true if a node tries to rejoin too soon after a ring was formed without it, or stands in the way of a majority.
-    pub(super) fn must_wait(&self, node: NodeId) -> bool {
-        matches!(self.phase, Phase::Operational(_))
-            && self.cx.outsiders.is_ignored(node, self.cx.now)
-            || self
-                .cx
-                .clique
-                .shuns(node, self.cx.now, self.cx.timing.token)
     }
 
     /// Returns true if a ring with an outsider that has this sequence would wait for this node's disk. The present ring goes on
@@ -51,11 +41,13 @@ impl Ring {
         operational: GatherReason,
         gathering: GatherReason,
     ) {
-        self.cx.outsiders.on_message(from, self.cx.now);
-        if self.must_wait(from) || self.waits_for_disk(from, seq) {
+        let phase = self.phase();
+        if self.cx.detect(|rules| rules.must_wait(from, phase, true))
+            || self.waits_for_disk(from, seq)
+        {
             return;
         }
-        self.cx.outsiders.on_join(from, self.cx.now);
+        self.cx.detect(|rules| rules.on_merge_attempt(from));
         match &mut self.phase {
             Phase::Operational(phase) => {
                 if phase.puts_off(&self.cx, from) {
@@ -74,12 +66,7 @@ impl Ring {
 
     /// Records the verdict on the installed ring. One with quorum is never given up for a larger one.
     pub(crate) fn set_quorate(&mut self, is_quorate: bool) {
-        let cx = &mut self.cx;
-        let members = &cx.installed.members;
-        let is_stranded = !is_quorate
-            && !cx.has_majority()
-            && !members.iter().any(|node| cx.stances.is_corosync(*node));
-        cx.clique.set_stranded(is_stranded, cx.now, &cx.timing);
+        self.cx.detect(|rules| rules.on_quorum(is_quorate));
     }
 
     /// Handles a stranded node's report of the nodes that it hears.
@@ -87,6 +74,6 @@ impl Ring {
         if !self.cx.is_listed(from) {
             return self.cx.drop_unlisted(from);
         }
-        self.cx.clique.on_report(from, heard, self.cx.now);
+        self.cx.detect(|rules| rules.on_report(from, heard));
     }
 }

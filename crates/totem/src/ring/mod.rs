@@ -13,31 +13,16 @@
 //! internally. Source: Amir et al., "The Totem single-ring ordering and membership protocol", with corosync's additions (token
 //! hold, LEAVE, the failed-to-receive rule).
 
-mod arrivals;
 mod circulation;
 mod commit;
 mod config;
 mod context;
-mod deafness;
-mod detection;
-mod disputes;
-mod event;
 mod evidence;
 mod flow;
 mod gather;
 mod hints;
-mod inquiry;
-mod judgement;
-#[doc(hidden)]
-pub mod keys;
-mod lists;
 mod merge;
-mod mode;
 mod operational;
-mod outsiders;
-mod overdue;
-mod pace;
-mod pings;
 mod recovery;
 #[doc(hidden)]
 pub mod seq;
@@ -45,46 +30,45 @@ mod sequence;
 mod spacing;
 mod stats;
 mod storage;
-mod suspicion;
-mod timers;
-pub mod timing;
 mod window;
+
+#[doc(hidden)]
+pub mod keys {
+    //! The corosync.conf keys for the ring's timing: names, defaults and fields.
+    pub use crate::timing::keys::{Field, KeyDefault, TIMING_KEYS, TimingKey};
+}
+
+pub mod timing {
+    //! The ring's timers and constants, with corosync's defaults and formulas.
+    pub use crate::timing::{Detection, Timing, TimingError, TimingKeys, TimingRule};
+}
 
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 
-use crate::wire::{Frame, HoldCancel, Join, Mcast, Motion, Writer};
+pub use crate::detector::{LinkHint, Target};
+pub use crate::event::{Configuration, Event, GatherReason, PhaseName};
+use crate::timers::Timer;
+pub(crate) use crate::timing::mode::Stance;
+pub use crate::timing::mode::{Cause, FailureDetection, Mode};
+use crate::timing::mode::{DEAF, HEARS_FEW};
+use crate::wire::{Extension, Frame, HoldCancel, Join, Mcast, Writer};
 use crate::{Instant, NodeId, RingId};
 use commit::Commit;
 pub use config::RingConfig;
 use context::Context;
-pub use detection::LinkHint;
-pub use event::{Configuration, Event, GatherReason, PhaseName};
 pub use evidence::{Conditions, Visits};
 use gather::Gather;
-pub(crate) use mode::Stance;
-pub use mode::{Cause, FailureDetection, Mode};
 use operational::Operational;
 use recovery::Recovery;
 pub use sequence::RING_SEQ_MAX;
 pub(crate) use sequence::usable;
 pub use stats::{Average, Stats};
-use suspicion::Reason;
-use timers::Timer;
 use timing::Timing;
 
 /// Maximum number of loopback datagrams processed per input; the rest wait for a timeout that is due immediately.
 const LOOPBACK_BATCH: usize = 256;
-
-/// Destination of a datagram.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    /// All other nodes of the nodelist.
-    All,
-    /// One other node.
-    Node(NodeId),
-}
 
 /// An action requested by the ring, to be carried out in order.
 #[doc(hidden)]
@@ -171,7 +155,7 @@ impl Ring {
                     .drop_implausible("sender: another node uses this node's id");
             }
             Ok(frame) => {
-                self.cx.last_received = now;
+                self.cx.detector.on_frame(now);
                 self.on_frame(frame, datagram, source);
             }
             Err(error) => {
@@ -197,8 +181,8 @@ impl Ring {
     pub fn handle_reserved(&mut self, now: Instant, seq: u64, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         let caller = self.cx.on_reserved(seq);
-        if let Phase::Gather(phase) = &self.phase {
-            let next = phase.commit_if_agreed(&mut self.cx);
+        if let Phase::Gather(_) = &self.phase {
+            let next = Gather::commit_if_agreed(&mut self.cx);
             self.enter(next);
         } else if let Some(caller) = caller.filter(|&node| !self.cx.lists.is_proc(node)) {
             self.on_foreign(
@@ -218,17 +202,7 @@ impl Ring {
         self.cx.reconfigure(nodes, timing);
         let members = self.ring_members().into_iter();
         let gone: Vec<_> = members.filter(|&node| !self.cx.is_listed(node)).collect();
-        for &node in &gone {
-            self.cx.suspicions.add(node, now, Reason::Silent);
-        }
-        let lost = self.cx.timers.at(Timer::TokenLoss);
-        if let (Some(lost), Some(suspect_timeout), false) =
-            (lost, self.cx.suspect_timeout(), gone.is_empty())
-        {
-            self.cx
-                .timers
-                .set(Timer::TokenLoss, lost.min(now + suspect_timeout));
-        }
+        self.cx.detect(|rules| rules.on_nodelist(&gone));
     }
 
     /// Signals that `source` has something to send, and requests the floor, or the token if it is idle.
@@ -306,14 +280,14 @@ impl Ring {
         let cx = &self.cx;
         let mut members = cx.installed.members.iter();
         Conditions {
-            is_patient: cx.mode.is_patient(),
-            has_corosync: members.any(|&node| cx.stances.is_corosync(node)),
-            delay: cx.pace.usual_delay(cx.now),
+            is_patient: cx.detector.modes.mode.is_patient(),
+            has_corosync: members.any(|&node| cx.detector.modes.stances.is_corosync(node)),
+            delay: cx.detector.pace.usual_delay(cx.now),
         }
     }
 
     pub(crate) fn limit_queueing(&mut self, max: Option<core::time::Duration>) {
-        self.cx.pace.queueing_max = max;
+        self.cx.detector.pace.queueing_max = max;
     }
 
     /// Returns true if this node has declared a node failed since it installed its ring.
@@ -325,7 +299,7 @@ impl Ring {
     /// Returns when a node outside this ring was last heard: it is alive, but isn't a member.
     #[must_use]
     pub fn last_heard(&self, node: NodeId) -> Option<Instant> {
-        self.cx.outsiders.last(node)
+        self.cx.detector.last_heard(node)
     }
 
     /// Returns the current phase of the protocol.
@@ -427,7 +401,7 @@ impl Ring {
             Frame::Mcast(mcast) => {
                 stats.mcast_rx += 1;
                 if mcast.ring_id == self.cx.ring_id {
-                    self.cx.pings.on_message(self.cx.now);
+                    self.cx.detect(|rules| rules.on_message());
                 }
                 self.on_mcast(&mcast, datagram);
             }
@@ -508,16 +482,16 @@ impl Ring {
     }
 
     fn on_hold_cancel(&mut self, cancel: &HoldCancel) {
-        if let Some(Motion::Hears(heard)) = &cancel.motion {
-            return self.on_report(cancel.header.node, heard);
+        let (from, phase) = (cancel.header.node, self.phase());
+        if let Extension::Hears(heard) = &cancel.extension {
+            return self.on_report(from, heard);
         }
-        if matches!(self.phase, Phase::Gather(_) | Phase::Commit(_)) {
-            self.cx.answer_call(cancel.header.node);
+        let is_foreign = cancel.ring_id != self.cx.ring_id;
+        self.cx
+            .detect(|rules| rules.on_hold_cancel(from, phase, is_foreign));
+        if is_foreign {
+            return;
         }
-        if cancel.ring_id != self.cx.ring_id {
-            return self.cx.on_foreign_call(cancel.header.node);
-        }
-        self.cx.pings.on_call(cancel.header.node);
         match &mut self.phase {
             Phase::Operational(phase) => phase.on_hold_cancel(&mut self.cx, cancel),
             Phase::Recovery(phase) => phase.circulation.on_hold_cancel(&mut self.cx),
@@ -545,17 +519,22 @@ impl Ring {
             return;
         }
         self.cx.ring_seq_high = self.cx.ring_seq_high.max(join.ring_seq);
-        if !join.is_leave() {
-            self.cx.outsiders.on_message(from, self.cx.now);
-        }
-        if self.must_wait(from) || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
+        let phase = self.phase();
+        let must_wait = self
+            .cx
+            .detect(|rules| rules.must_wait(from, phase, !join.is_leave()));
+        if must_wait || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }
         self.cx.reserve(self.cx.ring_seq_high + 4);
-        let overdue = !matches!(self.phase, Phase::Gather(_)) && self.cx.is_token_overdue();
-        let is_forming = matches!(self.phase, Phase::Commit(_) | Phase::Recovery(_));
-        let has_waited = is_forming && self.cx.has_waited_half();
-        self.cx.note_join(join);
+        let (overdue, has_waited) = self.cx.detect(|rules| rules.token_lateness());
+        let overdue = overdue && phase != PhaseName::Gather;
+        let has_waited = has_waited && matches!(phase, PhaseName::Commit | PhaseName::Recovery);
+        if from != self.cx.me {
+            let stance = join.header.encapsulated & !(DEAF | HEARS_FEW);
+            self.cx.note_stance(from, Stance::decode(stance));
+        }
+        self.cx.detect(|rules| rules.on_join(join));
         let next = match &mut self.phase {
             Phase::Gather(phase) => phase.on_join(&mut self.cx, join),
             Phase::Operational(phase) => phase.on_join(&mut self.cx, join),
@@ -566,40 +545,26 @@ impl Ring {
         self.enter(next);
         if has_waited && gathers {
             // Only the first member notices that the token took too long. The others would learn it one attempt after the other.
-            self.cx.failed_attempts = self.cx.failed_attempts.saturating_add(1);
+            self.cx.detect(|rules| rules.on_attempt_failed());
         }
         if overdue && gathers {
             // This node was about to declare the token lost itself.
-            self.cx.lose_token();
-            self.suspect_all();
-            self.cx.note_join(join);
-            self.await_suspects();
+            self.cx.detect(|rules| rules.on_overdue_join(join));
         }
     }
 
     fn on_timer(&mut self, timer: Timer, source: &mut dyn Source) {
         match timer {
             Timer::Pause => self.cx.on_pause_timer(),
-            Timer::Ping => self.on_ping_timer(),
             Timer::DelayedJoin => self.cx.send_current_join(Target::All),
-            Timer::Join => self.on_join_timer(),
-            Timer::Consensus => {
-                if let Phase::Gather(phase) = &mut self.phase {
-                    let next = phase.on_consensus_timeout(&mut self.cx);
-                    self.enter(next);
-                }
+            Timer::Join => {
+                let is_gathering = matches!(self.phase, Phase::Gather(_));
+                let has_consensus = is_gathering && self.cx.detect(|rules| rules.has_consensus());
+                self.cx.repeat_join(has_consensus);
+                self.on_detector_timer(timer);
             }
-            Timer::Suspicion => {
-                if let Phase::Gather(phase) = &mut self.phase {
-                    let next = phase.on_suspicion_timeout(&mut self.cx);
-                    self.enter(next);
-                }
-            }
-            Timer::Reinstate => {
-                if let Phase::Gather(phase) = &self.phase {
-                    let next = phase.on_reinstate(&mut self.cx);
-                    self.enter(next);
-                }
+            Timer::Ping | Timer::Call | Timer::Consensus | Timer::Suspicion | Timer::Reinstate => {
+                self.on_detector_timer(timer);
             }
             Timer::TokenLoss | Timer::Heartbeat => self.on_token_loss(),
             Timer::TokenRetransmit => match &mut self.phase {
@@ -613,7 +578,7 @@ impl Ring {
                 Phase::Recovery(phase) => phase.circulation.release(&mut self.cx),
                 Phase::Gather(_) | Phase::Commit(_) => {}
             },
-            Timer::Merge | Timer::Call | Timer::Floor | Timer::Linger => {
+            Timer::Merge | Timer::Floor | Timer::Linger => {
                 if let Phase::Operational(phase) = &mut self.phase {
                     let next = phase.on_timer(&mut self.cx, timer, source);
                     self.enter(next);
@@ -622,13 +587,21 @@ impl Ring {
         }
     }
 
-    fn on_token_loss(&mut self) {
-        if !matches!(self.phase, Phase::Gather(_)) {
-            self.suspect_all();
-            self.cx.lose_token();
+    fn on_detector_timer(&mut self, timer: Timer) {
+        let (phase, members) = (self.phase(), self.ring_members());
+        if let Some(reason) = self
+            .cx
+            .detect(|rules| rules.on_timer(timer, phase, &members))
+        {
+            self.gather(reason);
         }
-        if !matches!(self.phase, Phase::Operational(_)) {
-            self.cx.failed_attempts = self.cx.failed_attempts.saturating_add(1);
+    }
+
+    fn on_token_loss(&mut self) {
+        let (phase, members) = (self.phase(), self.ring_members());
+        self.cx.detect(|rules| rules.on_token_lost(phase, &members));
+        if phase != PhaseName::Gather {
+            self.cx.lose_token();
         }
         let stats = &mut self.cx.stats;
         match &mut self.phase {
@@ -644,10 +617,9 @@ impl Ring {
                 stats.recovery_token_lost += 1;
                 self.gather(GatherReason::TokenLostInRecovery);
             }
-            Phase::Gather(phase) => {
+            Phase::Gather(_) => {
                 stats.gather_token_lost += 1;
-                let next = phase.on_consensus_timeout(&mut self.cx);
-                self.enter(next);
+                self.on_detector_timer(Timer::Consensus);
                 self.gather(GatherReason::ConsensusExpired);
             }
         }

@@ -9,14 +9,13 @@ use bytes::Bytes;
 use super::circulation::{Circulation, FailedToReceive};
 use super::commit::{Hop, concerns};
 use super::context::{Context, stored};
-use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
 use super::operational::{self, Operational};
 use super::seq::Seq;
-use super::timers::Timer;
 use super::window::{Insert, Window};
-use super::{Phase, Source, Visits};
+use super::{Phase, Source};
 use crate::NodeId;
+use crate::event::{Event, GatherReason};
 use crate::wire::{self, CommitEntry, ENCAPSULATED, Floor, Frame, Join, Mcast, Token, Writer};
 
 #[derive(Debug)]
@@ -80,7 +79,7 @@ impl Recovery {
         cx.carried = 0;
         cx.event(Event::Recovery(token.ring_id));
         hop.send_commit(cx, &mut token);
-        cx.start(Timer::TokenLoss, cx.loss());
+        cx.await_token(Duration::ZERO);
         cx.note_return(&token);
         let companions: Vec<_> = token
             .members
@@ -114,7 +113,8 @@ impl Recovery {
             self.originated = true;
             self.set_retrans_flg = self.retrans.backlog() > 0;
             let mut members = self.members.iter();
-            let are_ours = members.len() > 1 && members.all(|it| !cx.stances.is_corosync(*it));
+            let are_ours =
+                members.len() > 1 && members.all(|it| !cx.detector.modes.stances.is_corosync(*it));
             let floor = (are_ours && cx.timing.has_floor).then(Floor::default);
             self.circulation
                 .originate(cx, i32::from(self.set_retrans_flg), floor);
@@ -201,23 +201,15 @@ impl Recovery {
         }
     }
 
-    /// Returns true if other members may have installed the ring, and the token with which this node does so should be on its way.
-    /// A JOIN of theirs may overtake it, and is repeated.
-    fn awaits_last_token(&self, cx: &Context) -> bool {
-        // A member's pause must not lengthen this wait, or the others would take this node for dead.
-        let wait = cx.timing.join.max(self.quickest * 2);
-        let is_due = |visits: Visits| cx.now < visits.accepted + wait;
-        !cx.is_corosync() && self.retrans_flg_clear >= 3 && cx.visits.is_some_and(is_due)
-    }
-
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        let gives_up = join.is_leave() || !self.awaits_last_token(cx);
-        let is_concerned = concerns(cx, &self.members, join);
-        // On a slow ring that wait outlasts the sender's wait for silent nodes. A large one that is quick spares the answers.
-        if is_concerned && !gives_up && (!cx.is_large() || self.quickest > cx.join_interval()) {
-            cx.answer_call(join.system_from);
+        if !concerns(cx, &self.members, join) {
+            return None;
         }
-        (gives_up && is_concerned).then(|| {
+        // Other members may have installed the ring, and their JOIN may overtake the token with which this node does so.
+        let waits = !join.is_leave()
+            && self.retrans_flg_clear >= 3
+            && cx.detect(|rules| rules.awaits_last_token(join.system_from, self.quickest));
+        (!waits).then(|| {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);

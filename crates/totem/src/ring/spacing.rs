@@ -8,13 +8,7 @@ use core::time::Duration;
 
 use super::Target;
 use super::context::Context;
-use super::timers::Timer;
-
-/// The time between JOINs, and the wait for suspects, grow by their configured length with each of this many candidates.
-const CANDIDATES_PER_STEP: usize = 16;
-
-/// A JOIN is repeated at least this often within `consensus`.
-const REPEATS_MIN: u32 = 16;
+use crate::timers::Timer;
 
 /// Changes of the lists are sent at most this often between two repetitions.
 const CHANGES_MAX: u32 = 8;
@@ -23,52 +17,16 @@ const CHANGES_MAX: u32 = 8;
 const AGREED_FACTOR: u32 = 4;
 
 impl Context {
-    /// Returns 1 for a small ring, and one more with each step.
-    pub(super) fn size(&self) -> u32 {
-        let steps = self.lists.proc().len().div_ceil(CANDIDATES_PER_STEP);
-        u32::try_from(steps.max(1)).unwrap_or(1)
-    }
-
-    pub(super) fn is_large(&self) -> bool {
-        self.size() > 1 && !self.is_corosync()
-    }
-
-    /// Returns how late this process usually runs, if the ring is large. There the nodes' own datagrams may be the cause.
-    fn overload(&self) -> Duration {
-        let lateness = self.is_large().then(|| self.pace.usual_lateness(self.now));
-        lateness.unwrap_or_default()
-    }
-
-    /// Returns the least time between two JOINs that overload allows.
-    pub(super) fn overloaded_join(&self) -> Duration {
-        self.overload() * 2
-    }
-
-    /// Returns how long overload may hold up the token, which waits for a processor at many of its hops.
-    pub(super) fn overloaded_rotation(&self) -> Duration {
-        self.overload() * self.size() * 2
-    }
-
-    /// Returns the time after which a JOIN is repeated.
-    pub(super) fn join_interval(&self) -> Duration {
-        let join = self.timing.join;
-        if !self.is_large() {
-            return join;
-        }
-        let spaced = (join * self.size()).max(self.overloaded_join());
-        spaced.min(self.timing.consensus / REPEATS_MIN).max(join)
-    }
-
     /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
     /// `send_join` asks for. Schedules its repetition.
     pub(super) fn send_join_spaced(&mut self) {
-        self.start(Timer::Join, self.join_interval());
+        self.start(Timer::Join, self.scale().join_interval());
         if let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) {
-            let delay = Duration::from_nanos(self.next_random() % spread);
+            let delay = Duration::from_nanos(self.random.next() % spread);
             return self.start(Timer::DelayedJoin, delay);
         }
-        let earliest = self.last_join + self.join_interval() / CHANGES_MAX;
-        if self.is_large() && self.now < earliest {
+        let earliest = self.last_join + self.scale().join_interval() / CHANGES_MAX;
+        if self.scale().is_large() && self.now < earliest {
             self.timers.set(Timer::DelayedJoin, earliest);
         } else {
             self.send_current_join(Target::All);
@@ -78,9 +36,9 @@ impl Context {
     /// Repeats the JOIN. If this node `has_consensus`, mostly to the representative alone: the others accept its commit token
     /// whichever JOINs they have missed.
     pub(super) fn repeat_join(&mut self, has_consensus: bool) {
-        let interval = self.join_interval();
+        let interval = self.scale().join_interval();
         let is_recent = self.now < self.last_join + interval * AGREED_FACTOR;
-        let may_spare = has_consensus && is_recent && self.is_large();
+        let may_spare = has_consensus && is_recent && self.scale().is_large();
         let rep = self.lists.candidates().next();
         match rep.filter(|_| may_spare) {
             Some(rep) => {
@@ -93,9 +51,9 @@ impl Context {
 
     /// Another node has agreed. While answers still arrive in a large ring, a repeated JOIN would only delay the rest.
     pub(super) fn postpone_join(&mut self) {
-        if self.is_large() {
-            let latest = self.last_join + self.join_interval() * 2;
-            let next = self.now + self.join_interval();
+        if self.scale().is_large() {
+            let latest = self.last_join + self.scale().join_interval() * 2;
+            let next = self.now + self.scale().join_interval();
             self.timers.set(Timer::Join, next.min(latest).max(self.now));
         }
     }
@@ -103,7 +61,7 @@ impl Context {
     /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
     /// another reason, above all in a large ring, where every node would repeat itself during each slow rotation.
     pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
-        let part = if self.is_large() { 2 } else { 16 };
+        let part = if self.scale().is_large() { 2 } else { 16 };
         (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
     }
 }

@@ -18,38 +18,48 @@ pub struct HoldCancel {
     pub header: Header,
     /// The ring whose token is held.
     pub ring_id: RingId,
-    /// An extension that only ringwright's nodes send.
-    pub motion: Option<Motion>,
+    /// What the frame means between ringwright's nodes.
+    pub extension: Extension,
 }
 
-/// An extension of a hold cancel: a request for the floor, its handover, or a report of the nodes that the sender hears.
+/// The meaning of a hold cancel. The last four variants have no bytes of their own, and are decoded as [`Extension::None`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Motion {
+pub enum Extension {
+    /// corosync's meaning: the sender has something to send.
+    None,
     /// The sender asks for the [`Floor`]. On the wire the holder is 0.
-    Ask,
-    /// The sender hands it over. The number is that of the ring's last message.
-    Hand(Floor, u32),
+    FloorRequest,
+    /// The sender hands the floor over. The number is that of the ring's last message.
+    FloorGrant(Floor, u32),
     /// The sender lacks quorum, and receives such reports from these nodes.
     Hears(Vec<NodeId>),
+    /// The sender's token is overdue. A host without a daemon refuses the datagram.
+    TokenOverdue,
+    /// The sender is alive, although the receiver may take the token for overdue.
+    Alive,
+    /// The sender gathers, and asks for the receiver's last JOIN.
+    JoinRequest,
+    /// The sender is alone, and has long received nothing.
+    Isolated,
 }
 
 impl HoldCancel {
     pub(super) fn decode(header: Header, r: &mut Reader<'_>) -> Result<Self, Malformed> {
         let ring_id = r.ring()?;
-        let motion = match Floor::decode(r)? {
+        let extension = match Floor::decode(r)? {
             None if r.rest().starts_with(HEARS) => {
                 r.skip(HEARS.len())?;
                 let count = r.count("heard nodes", NODES_MAX)?;
-                Some(Motion::Hears(r.nodes(count)?))
+                Extension::Hears(r.nodes(count)?)
             }
-            None => None,
-            Some(floor) if floor.holder == NodeId(0) => Some(Motion::Ask),
-            Some(floor) => Some(Motion::Hand(floor, r.u32()?)),
+            None => Extension::None,
+            Some(floor) if floor.holder == NodeId(0) => Extension::FloorRequest,
+            Some(floor) => Extension::FloorGrant(floor, r.u32()?),
         };
         Ok(Self {
             header,
             ring_id,
-            motion,
+            extension,
         })
     }
 
@@ -64,29 +74,29 @@ impl HoldCancel {
     /// Returns the length of the frame in bytes.
     #[must_use]
     pub fn encoded_len(&self) -> usize {
-        let motion = match &self.motion {
-            None => 0,
-            Some(Motion::Ask) => FLOOR_LEN,
-            Some(Motion::Hand(..)) => FLOOR_LEN + 4,
-            Some(Motion::Hears(nodes)) => nodes.len().saturating_mul(4).saturating_add(8),
+        let extension = match &self.extension {
+            Extension::FloorRequest => FLOOR_LEN,
+            Extension::FloorGrant(..) => FLOOR_LEN + 4,
+            Extension::Hears(nodes) => nodes.len().saturating_mul(4).saturating_add(8),
+            _ => 0,
         };
-        motion.saturating_add(HEADER_LEN + 12)
+        extension.saturating_add(HEADER_LEN + 12)
     }
 
     /// Writes the frame.
     pub fn write(&self, w: &mut Writer) {
         self.header.encode(Kind::HoldCancel, w);
         w.ring(self.ring_id);
-        match self.motion {
-            None => {}
-            Some(Motion::Hears(ref nodes)) => {
+        match self.extension {
+            Extension::Hears(ref nodes) => {
                 w.bytes(HEARS).count(nodes.len()).nodes(nodes);
             }
-            Some(Motion::Ask) => Floor::default().write(w),
-            Some(Motion::Hand(floor, seq)) => {
+            Extension::FloorRequest => Floor::default().write(w),
+            Extension::FloorGrant(floor, seq) => {
                 floor.write(w);
                 w.u32(seq);
             }
+            _ => {}
         }
     }
 }

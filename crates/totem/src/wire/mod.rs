@@ -30,7 +30,7 @@ pub use arena::Arena;
 pub use commit::{Commit, CommitEntry};
 pub use floor::Floor;
 pub use header::{HEADER_LEN, Header, Kind, MAGIC, VERSION};
-pub use hold::{HoldCancel, Motion};
+pub use hold::{Extension, HoldCancel};
 pub use join::Join;
 pub use mcast::{ENCAPSULATED, MCAST_HEADER_LEN, Mcast, NORMAL};
 pub use merge::MergeDetect;

@@ -1,6 +1,8 @@
 //! Converts ring frames to named values.
 
-use ringwright_totem::wire::{Commit, Frame, HoldCancel, Join, Mcast, MergeDetect, Motion, Token};
+use ringwright_totem::wire::{
+    Commit, Extension, Frame, HoldCancel, Join, Mcast, MergeDetect, Token,
+};
 use ringwright_totem::{NodeId, RingId};
 
 use super::fields::{Fields, Value, hex};
@@ -52,14 +54,14 @@ fn hold_cancel(f: &HoldCancel) -> Fields {
     let fields = Fields::new("")
         .with("from", f.header.node)
         .with("ring", f.ring_id);
-    let fields = match f.motion {
-        None => fields,
-        Some(Motion::Ask) => fields.with("asks_floor", f.header.node),
-        Some(Motion::Hears(ref nodes)) => fields.with("hears", &nodes[..]),
-        Some(Motion::Hand(floor, seq)) => fields
+    let fields = match f.extension {
+        Extension::FloorRequest => fields.with("asks_floor", f.header.node),
+        Extension::Hears(ref nodes) => fields.with("hears", &nodes[..]),
+        Extension::FloorGrant(floor, seq) => fields
             .with("floor", floor.holder)
             .with("seq", hex(seq))
             .detail("floor_serial", floor.serial),
+        _ => fields,
     };
     fields.detail("target", f.header.target)
 }

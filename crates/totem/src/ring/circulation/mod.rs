@@ -8,16 +8,13 @@ use bytes::Bytes;
 use super::Source;
 use super::commit::Hop;
 use super::context::Context;
-use super::event::Event;
 use super::flow::{Budget, Flow, Length, Rotation};
 use super::seq::Seq;
-use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
-use crate::wire::{ENCAPSULATED, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
+use crate::event::Event;
+use crate::timers::Timer;
+use crate::wire::{ENCAPSULATED, Extension, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId};
-
-/// A missing message is resent at this many visits in a row, and then only as often as a token.
-const RESENDS_UNPACED: u32 = 8;
 
 /// A token that is resent keeps this many of its requests.
 const REQUESTS_RESENT: usize = 8;
@@ -87,7 +84,7 @@ impl Circulation {
             floor,
             ..Token::default()
         };
-        cx.start(Timer::TokenLoss, cx.loss());
+        cx.await_token(Duration::ZERO);
         self.hop.since = cx.now;
         self.send(cx, &mut token);
     }
@@ -145,7 +142,11 @@ impl Circulation {
             // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer. The distance counts
             // twice, as two rotations are judged together. Otherwise a low estimate of it would keep the budget from growing.
             let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance() * 2);
-            let target = cx.pace.queueing_max.map_or(target, |max| target.min(max));
+            let target = cx
+                .detector
+                .pace
+                .queueing_max
+                .map_or(target, |max| target.min(max));
             self.budget.renew(
                 Rotation {
                     carried,
@@ -165,10 +166,10 @@ impl Circulation {
 
     fn note_pace(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
-        cx.pace.note(cx.now, silence);
+        cx.detector.pace.note(cx.now, silence);
         if self.token_seq != Seq::BEFORE_FIRST {
             let transit = silence.saturating_sub(self.resting(cx));
-            cx.pace.note_transit(cx.now, transit);
+            cx.detector.pace.note_transit(cx.now, transit);
         }
         if self.held {
             self.slowest_rest = silence.max(self.slowest_rest * 15 / 16);
@@ -187,8 +188,7 @@ impl Circulation {
         }
         self.last_seq = Seq(token.seq);
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
-        // A simulated corosync stands for one whose programs keep sending, and so keep the token moving while a message is missing.
-        let is_driven = self.aru_unchanged > idle && cx.is_corosync();
+        let is_driven = self.aru_unchanged > idle.saturating_add(cx.timing.rests_while_missing);
         let is_idle = self.seq_unchanged > 0 && token.aru == token.seq && token.backlog == 0;
         let count = |visits: u32| if is_idle { visits.saturating_add(1) } else { 0 };
         self.idle = self.idle.map(count);
@@ -211,15 +211,17 @@ impl Circulation {
     /// Returns true if the ring is quiet, no slow rotation lengthens timeouts any more, and it is known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
         (self.held || self.is_quiet(cx))
-            && cx.pace.longest() <= self.resting(cx) * 5 / 4
-            && cx.has_tried_hosts()
+            && cx.detector.pace.longest() <= self.resting(cx) * 5 / 4
+            && cx
+                .detector
+                .has_tried_hosts(&cx.timing, cx.installed.members.len())
     }
 
     /// Returns how long the token rests during one rotation.
     fn resting(&self, cx: &Context) -> Duration {
         match self.held {
             false => Duration::ZERO,
-            true if cx.stances.is_corosync(cx.ring_id.rep) => cx.timing.hold,
+            true if cx.detector.modes.stances.is_corosync(cx.ring_id.rep) => cx.timing.hold,
             true => cx.timing.rest(),
         }
     }
@@ -232,10 +234,10 @@ impl Circulation {
         let again = cx.timing.retransmit();
         let rest = self.resting(cx);
         // A large ring is slow whenever all send, which says nothing about losses.
-        let slowest = if cx.is_large() {
+        let slowest = if cx.scale().is_large() {
             self.slowest_rest
         } else {
-            cx.pace.longest()
+            cx.detector.pace.longest()
         };
         let loses = !is_rep(cx) && slowest > rest + again * 2;
         let after = if loses { again } else { rest + again };
@@ -299,9 +301,12 @@ impl Circulation {
     /// Returns false if earlier retransmissions are probably still on their way. More of them would only lengthen their queue.
     fn may_resend(&self, cx: &Context) -> bool {
         let is_due = self.aru_unchanged
-            <= cx.timing.miss_count_const.saturating_add(RESENDS_UNPACED)
+            <= cx
+                .timing
+                .miss_count_const
+                .saturating_add(cx.timing.resends_unpaced)
             || cx.now >= self.answered + cx.timing.retransmit();
-        is_due && self.budget.has_room() || cx.is_corosync()
+        is_due && self.budget.has_room()
     }
 
     /// Resends up to `allowed` requested messages that this node has. Returns their number.
@@ -352,11 +357,7 @@ impl Circulation {
         (encapsulated, max): (u8, u32),
     ) -> u32 {
         let (mut sent, mut bytes) = (0, 0);
-        let length = if cx.is_corosync() {
-            usize::MAX
-        } else {
-            self.length.max()
-        };
+        let length = self.length.max().max(cx.timing.packet_min);
         while sent < max.min(self.spare)
             && self.budget.has_room()
             && let Some(message) = cx.multicast_message(
@@ -426,19 +427,12 @@ impl Circulation {
     }
 
     /// Returns true if this node has to give up on a missing message.
-    ///
-    /// corosync only counts visits: that takes less than a second on a busy ring, when the message may just be late, and half an hour
-    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle only waits longer while
-    /// fragments trickle in.
-    fn has_missed_for_too_long(&self, cx: &Context) -> bool {
-        let is_counted = self.aru_unchanged > cx.timing.fail_recv_const;
-        if cx.is_corosync() {
-            return is_counted;
-        }
-        let is_late = |since| cx.now.since(since) > cx.timing.token + cx.timing.consensus;
-        let is_hopeless =
-            self.is_quiet(cx) && !cx.mode.is_patient() && cx.pings.trickled.is_none_or(is_late);
-        is_late(self.aru_since) && (is_counted || is_hopeless)
+    fn has_missed_for_too_long(&self, cx: &mut Context) -> bool {
+        let (is_counted, is_quiet) = (
+            self.aru_unchanged > cx.timing.fail_recv_const,
+            self.is_quiet(cx),
+        );
+        cx.detect(|rules| rules.has_failed_to_receive(is_counted, self.aru_since, is_quiet))
     }
 
     /// Forwards the token, or holds it for a while if no node has anything to send.
@@ -447,9 +441,8 @@ impl Circulation {
         self.hop.since = cx.now;
         // The allowance for process pauses is added to the token's rest.
         let rest = self.resting(cx);
-        let loss = cx.loss() + rest;
-        cx.start(Timer::TokenLoss, loss.min(cx.timing.token));
-        cx.expect_token(rest);
+        cx.await_token(rest);
+        cx.detect(|rules| rules.on_token_forwarded(rest));
         if is_rep(cx) && self.held {
             token.header.node = cx.me;
             self.hop.sent = cx.token(&token);
@@ -504,7 +497,7 @@ impl Circulation {
     /// This node has something to send: asks for the token if it is held.
     pub(super) fn wake(&mut self, cx: &mut Context) {
         if self.take_held() {
-            cx.send_hold_cancel(super::Target::All, None);
+            cx.send_hold_cancel(super::Target::All, Extension::None);
         }
     }
 

@@ -3,9 +3,9 @@
 use alloc::vec;
 
 use super::super::gather::tests::Silence;
-use super::super::timing::{Timing, TimingKeys};
 use super::super::{FailureDetection, RingConfig};
 use super::*;
+use crate::timing::{Timing, TimingKeys};
 use crate::wire::NORMAL;
 
 /// Returns after how many seconds a node gives up on a message that it lacks, if the token comes each `rotation` ms. On a ring that

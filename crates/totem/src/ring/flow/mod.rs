@@ -5,7 +5,7 @@ mod length;
 
 pub(super) use self::budget::{Budget, Rotation};
 pub(super) use self::length::Length;
-use super::timing::Timing;
+use crate::timing::Timing;
 use crate::wire::Token;
 
 /// Divisor for the growth of a burst at each visit that used all of it: a quarter up to half of the last size that caused losses,
@@ -96,8 +96,8 @@ impl Flow {
 
 #[cfg(test)]
 mod tests {
-    use super::super::timing::TimingKeys;
     use super::*;
+    use crate::timing::TimingKeys;
 
     #[test]
     fn allowance_is_bounded_by_max_messages_and_window() {

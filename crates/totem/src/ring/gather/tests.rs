@@ -1,7 +1,11 @@
 //! Tests of the gather phase.
 
+use alloc::vec::Vec;
+use core::time::Duration;
+
 use super::super::{Cause, Output, Ring, RingConfig, Source};
 use super::*;
+use crate::NodeId;
 use crate::wire::{Frame, Writer};
 
 pub(in crate::ring) struct Silence;
@@ -49,7 +53,7 @@ impl Node {
             for (from, failed) in says {
                 let join = Join {
                     header: Header {
-                        encapsulated: self.ring.cx.stance().encode(),
+                        encapsulated: self.ring.cx.detector.modes.stance().encode(),
                         ..Header::new(NodeId(*from))
                     },
                     system_from: NodeId(*from),
@@ -152,7 +156,7 @@ fn unchanged_failed_lists_end_reinstatement() {
     node.ring.cx.installed.members = ids([1, 2, 4]);
     let corosync = [(2, ids([3])), (3, ids([])), (4, ids([]))];
     assert_eq!(node.hears(1500, &corosync), None);
-    assert_eq!(node.ring.cx.reinstatements, 1);
+    assert_eq!(node.ring.cx.detector.counts().0, 1);
 }
 
 #[test]
@@ -201,10 +205,9 @@ fn dispute(one: u32, other: u32) -> (Context, [Join; 2]) {
 /// Records a JOIN at this time without acting on it, like a node that waits for a commit token.
 fn overhear(cx: &mut Context, millis: u64, join: &Join) {
     cx.now = Instant::ZERO + Duration::from_millis(millis);
-    cx.note_stance(join.system_from, cx.stance());
-    cx.arrivals.on_join(join.system_from, cx.now);
-    cx.disputes
-        .on_join(join, cx.me, &cx.installed.members, cx.now);
+    cx.detect(|rules| rules.on_join(join));
+    cx.note_stance(join.system_from, cx.detector.modes.stance());
+    cx.detect(|rules| rules.on_answer(join));
 }
 
 /// Repeats JOINs from this time on. Returns the first nodes that are declared failed.
@@ -234,36 +237,13 @@ fn an_accuser_that_was_away_goes_however_slow_the_ring_has_been() {
         let (mut cx, [accusation, mut answer]) = dispute(2, 3);
         answer.failed_list.clear();
         for _ in 0..2 {
-            cx.pace
+            cx.detector
+                .pace
                 .note_transit(cx.now, Duration::from_millis(rotation));
         }
         overhear(&mut cx, 0, &answer);
         let failed = decide(&mut cx, away, [&answer, &accusation]);
         assert_eq!(failed, ids([2]), "{rotation} ms");
-    }
-}
-
-#[test]
-fn pings_that_were_wrong_about_one_node_fail_no_other_at_once() {
-    use super::super::suspicion::Reason::{Refused, Silent, Unreachable};
-    for (heard, other, millis) in [
-        (Unreachable, Unreachable, 1000),
-        (Unreachable, Refused, 50),
-        (Silent, Unreachable, 0),
-        (Refused, Unreachable, 0),
-    ] {
-        let (mut cx, _) = dispute(2, 3);
-        cx.suspicions.add(NodeId(2), cx.now, heard);
-        cx.suspicions.add(NodeId(3), cx.now, other);
-        cx.suspicions.hear(NodeId(2), cx.now, &cx.timing);
-        let due = cx
-            .suspicions
-            .due(NodeId(3), Duration::from_secs(1), &cx.timing);
-        assert_eq!(
-            due,
-            Some(cx.now + Duration::from_millis(millis)),
-            "{heard:?}, {other:?}"
-        );
     }
 }
 
@@ -280,8 +260,8 @@ fn a_node_reinstates_as_soon_as_a_peer_has() {
     for (says, failed) in [(ids([3]), ids([3])), (ids([]), ids([]))] {
         let mut node = Node::among(4);
         node.hears(50, &[(2, ids([]))]);
-        node.ring.cx.failed_attempts = 3;
-        node.ring.cx.fail(NodeId(3));
+        (0..3).for_each(|_| node.ring.cx.detect(|rules| rules.on_attempt_failed()));
+        node.ring.cx.detect(|rules| rules.exclude(NodeId(3)));
         node.ring.gather(GatherReason::Join);
         node.hears(200, &[(2, ids([3])), (3, ids([]))]);
         node.hears(150, &[(2, says), (3, ids([]))]);
@@ -305,7 +285,7 @@ fn a_lone_node_that_only_some_want_back_waits_before_it_replies() {
 fn a_node_of_a_large_ring_says_at_once_that_it_hears_again() {
     let mut node = Node::among(40);
     node.hears(50, &[(2, ids([]))]);
-    while !node.ring.cx.said_deaf {
+    while !node.ring.cx.detector.counts().1 {
         node.hears(50, &[]);
     }
     let heard = node.now;

@@ -13,10 +13,10 @@ use core::time::Duration;
 use crate::ring::circulation::Circulation;
 use crate::ring::context::Context;
 use crate::ring::seq::Seq;
-use crate::ring::timers::Timer;
 use crate::ring::window::{WINDOW_MAX, Window};
 use crate::ring::{Source, Target};
-use crate::wire::{self, Motion, NORMAL, Token};
+use crate::timers::Timer;
+use crate::wire::{self, Extension, NORMAL, Token};
 use crate::{Instant, NodeId};
 
 /// Stands for the token in place of a holder.
@@ -165,26 +165,26 @@ impl Floor {
         if !self.has_asked && self.askers.len() < ASKERS_MAX {
             self.has_asked = true;
             circulation.take_held();
-            cx.send_hold_cancel(Target::All, Some(Motion::Ask));
+            cx.send_hold_cancel(Target::All, Extension::FloorRequest);
         }
     }
 
     /// Handles what another member says about the floor.
-    pub(super) fn on_motion(&mut self, cx: &mut Context, from: NodeId, motion: &Motion) {
+    pub(super) fn on_extension(&mut self, cx: &mut Context, from: NodeId, extension: &Extension) {
         if from == cx.me || !cx.is_member(from) {
             return;
         }
-        match *motion {
-            Motion::Hears(_) => {}
-            Motion::Ask => _ = self.askers.insert(from),
-            Motion::Hand(floor, _) if !self.is_news(floor) => {}
-            Motion::Hand(floor, seq) => {
+        match *extension {
+            Extension::FloorRequest => _ = self.askers.insert(from),
+            Extension::FloorGrant(floor, _) if !self.is_news(floor) => {}
+            Extension::FloorGrant(floor, seq) => {
                 if floor.holder != cx.me || Seq(seq).ahead_of(self.seq) > WINDOW_MAX {
                     return cx.drop_implausible("handover of the floor");
                 }
                 (self.known, self.seq) = (floor, Seq(seq));
                 (self.heard, self.has_asked) = (cx.now, false);
             }
+            _ => return,
         }
         if self.is_ours(cx) {
             cx.start(Timer::Floor, Duration::ZERO);
@@ -207,11 +207,11 @@ impl Floor {
             return;
         }
         if source.room_for_next().is_some() {
-            if cx.now > self.heard + SILENCE + cx.pace.usual_delay(cx.now) * 2 {
+            if cx.now > self.heard + SILENCE + cx.detector.pace.usual_delay(cx.now) * 2 {
                 let successor = circulation.successor();
                 self.hand_over(cx, successor);
                 self.has_asked = true;
-                return cx.send_hold_cancel(Target::Node(successor), Some(Motion::Ask));
+                return cx.send_hold_cancel(Target::Node(successor), Extension::FloorRequest);
             }
             self.send(cx, circulation, source);
         }
@@ -232,13 +232,16 @@ impl Floor {
         self.spoke = Some(cx.now);
         if circulation.take_held() {
             // Only the token shows that a member has missed the last message.
-            cx.send_hold_cancel(Target::Node(cx.ring_id.rep), None);
+            cx.send_hold_cancel(Target::Node(cx.ring_id.rep), Extension::None);
         }
     }
 
     fn hand_over(&mut self, cx: &mut Context, to: NodeId) {
         self.askers.remove(&to);
         self.pass_to(to);
-        cx.send_hold_cancel(Target::Node(to), Some(Motion::Hand(self.known, self.seq.0)));
+        cx.send_hold_cancel(
+            Target::Node(to),
+            Extension::FloorGrant(self.known, self.seq.0),
+        );
     }
 }

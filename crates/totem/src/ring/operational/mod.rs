@@ -5,25 +5,20 @@ mod floor;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::arrivals::Arrivals;
 use super::circulation::{Circulation, FailedToReceive};
 use super::context::{Context, Installed};
-use super::disputes::Disputes;
-use super::event::{Event, GatherReason};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
 use super::seq::Seq;
-use super::timers::Timer;
 use super::window::{Stored, Window};
 use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
+use crate::event::{Event, GatherReason};
+use crate::timers::Timer;
 use crate::wire::{
-    Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, Motion, NORMAL, Token, Writer,
+    Extension, Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, NORMAL, Token, Writer,
 };
 use floor::Floor;
-
-/// All members have installed a ring once its token has returned this often to one that has.
-const VISITS_TO_INSTALL: u32 = 2;
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -69,21 +64,10 @@ impl Operational {
         cx.installation_pending = true;
         cx.event(Event::Operational(ring_id));
 
-        let failed = cx.lists.failed();
-        let (listed, delay) = (cx.nodes.len(), cx.pace.usual_delay(cx.now));
-        let times = (&cx.configured, delay, cx.join_interval());
-        let rejected = cx
-            .outsiders
-            .on_ring(cx.now, &members, failed, listed, times);
-        for node in rejected {
-            cx.event(Event::Apart(node));
-        }
+        cx.detect(|rules| rules.on_ring_formed(&members));
         cx.lists.reset(&members);
-        cx.arrivals = Arrivals::default();
-        cx.disputes = Disputes::default();
-        cx.ignore_failures_until = cx.now + cx.timing.join;
-        (cx.reinstatements, cx.failed_attempts) = (0, 0);
-        cx.stances.on_ring(&members);
+        cx.detector.ignore_failures_until = cx.now + cx.timing.join;
+        cx.detector.modes.stances.on_ring(&members);
         let window = core::mem::take(&mut recovery.window);
         cx.installed = Installed {
             ring_id,
@@ -93,8 +77,8 @@ impl Operational {
             is_native: has_floor,
         };
         cx.review_mode();
-        cx.ping_new_ring(&joined);
-        let waits = cx.installed.members.len() > 1 && !cx.is_corosync();
+        cx.detect(|rules| rules.on_ring_installed(&joined));
+        let waits = cx.installed.members.len() > 1;
         let mut circulation = core::mem::take(&mut recovery.circulation);
         if has_floor {
             circulation.rest_early();
@@ -102,7 +86,11 @@ impl Operational {
         Self {
             circulation,
             floor: has_floor.then(Floor::default),
-            visits_left: if waits { VISITS_TO_INSTALL } else { 0 },
+            visits_left: if waits {
+                cx.timing.visits_to_install
+            } else {
+                0
+            },
             callers: BTreeSet::new(),
         }
     }
@@ -139,11 +127,11 @@ impl Operational {
     }
 
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context, cancel: &HoldCancel) {
-        if !matches!(cancel.motion, Some(Motion::Hand(..))) {
+        if !matches!(cancel.extension, Extension::FloorGrant(..)) {
             self.circulation.on_hold_cancel(cx);
         }
-        if let Some((floor, motion)) = self.floor.as_mut().zip(cancel.motion.as_ref()) {
-            floor.on_motion(cx, cancel.header.node, motion);
+        if let Some(floor) = &mut self.floor {
+            floor.on_extension(cx, cancel.header.node, &cancel.extension);
         }
     }
 
@@ -162,7 +150,6 @@ impl Operational {
         match timer {
             Timer::Floor => return self.speak(cx, source),
             Timer::Linger => return self.end_lingering(cx, source),
-            Timer::Call => cx.call_watchers(),
             Timer::Merge => self.announce(cx),
             _ => {}
         }

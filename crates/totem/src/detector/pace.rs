@@ -41,7 +41,7 @@ impl Peak {
 /// Recent silences and delays that were not caused by a failure, across rings.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Pace {
+pub(crate) struct Pace {
     longest: Duration,
     noted: Instant,
     /// Last visit and ring of a token that was declared lost.
@@ -54,19 +54,19 @@ pub(super) struct Pace {
     /// The same without single pauses.
     usual_lateness: Peak,
     /// The longest delay behind messages that the members' leases have followed so far.
-    pub(super) queueing_max: Option<Duration>,
+    pub(crate) queueing_max: Option<Duration>,
 }
 
 impl Pace {
     /// Records a token rotation or process pause of this length.
-    pub(super) fn note(&mut self, now: Instant, silence: Duration) {
+    pub(crate) fn note(&mut self, now: Instant, silence: Duration) {
         let faded = self.longest.saturating_sub(now.since(self.noted) / MEMORY);
         self.longest = faded.max(silence);
         self.noted = now;
     }
 
     /// Records a rotation without the token's rest. A single slow one is a pause or a loss; two in a row show the ring's speed.
-    pub(super) fn note_transit(&mut self, now: Instant, transit: Duration) {
+    pub(crate) fn note_transit(&mut self, now: Instant, transit: Duration) {
         let before = self.last_transits[1];
         self.last_transits = [before, transit];
         self.transit.note(now, transit.min(before));
@@ -78,12 +78,12 @@ impl Pace {
     }
 
     /// Returns the shorter of the last two rotations, without the token's rest.
-    pub(super) fn last_transit(&self) -> Duration {
+    pub(crate) fn last_transit(&self) -> Duration {
         self.last_transits[0].min(self.last_transits[1])
     }
 
     /// Records that a timer was handled this late.
-    pub(super) fn note_lateness(&mut self, now: Instant, lateness: Duration) {
+    pub(crate) fn note_lateness(&mut self, now: Instant, lateness: Duration) {
         let is_another = self.lateness.noted + lateness < now;
         let before = self.lateness.get(now);
         if lateness < PAUSE_MIN || is_another && before >= lateness / 2 {
@@ -92,34 +92,34 @@ impl Pace {
         self.lateness.note(now, lateness);
     }
 
-    pub(super) fn lateness(&self, now: Instant) -> Duration {
+    pub(crate) fn lateness(&self, now: Instant) -> Duration {
         self.lateness.get(now)
     }
 
     /// Returns the same as `lateness`, without single pauses.
-    pub(super) fn usual_lateness(&self, now: Instant) -> Duration {
+    pub(crate) fn usual_lateness(&self, now: Instant) -> Duration {
         self.usual_lateness.get(now)
     }
 
     /// Returns how long an answer from any member may take. No round trip is longer than a rotation.
-    pub(super) fn delay(&self, now: Instant) -> Duration {
+    pub(crate) fn delay(&self, now: Instant) -> Duration {
         self.transit(now) + self.lateness.get(now)
     }
 
     /// Returns the same as `delay`, without single pauses of this process.
-    pub(super) fn usual_delay(&self, now: Instant) -> Duration {
+    pub(crate) fn usual_delay(&self, now: Instant) -> Duration {
         self.transit(now) + self.usual_lateness(now)
     }
 
     /// Records that the token of a ring, last seen at `last`, was declared lost.
-    pub(super) fn lose(&mut self, last: Instant, ring_id: RingId) {
+    pub(crate) fn lose(&mut self, last: Instant, ring_id: RingId) {
         self.alarm = Some((last, ring_id));
     }
 
     /// Records a new ring. Its members come from `rings`, and this node from `own`, which had `members`. If all members of the
     /// ring whose token was declared lost return, that was too early. If one returns after the others have been on another ring,
     /// it was only paused. Silences longer than `token` are ignored.
-    pub(super) fn form(
+    pub(crate) fn form(
         &mut self,
         now: Instant,
         token: Duration,
@@ -142,7 +142,7 @@ impl Pace {
         }
     }
 
-    pub(super) fn longest(&self) -> Duration {
+    pub(crate) fn longest(&self) -> Duration {
         self.longest
     }
 }

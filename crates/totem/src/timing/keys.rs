@@ -3,7 +3,7 @@
 use core::fmt;
 use core::time::Duration;
 
-use super::timing::{Timing, TimingKeys};
+use super::{Timing, TimingKeys};
 
 /// The default of a key that is not configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -256,7 +256,7 @@ pub const TIMING_KEYS: &[TimingKey] = &[
 
 impl TimingKeys {
     /// Returns the keys with defaults filled in. `None` remains where the default is derived from the token timeout.
-    pub(super) fn with_defaults(&self) -> Self {
+    pub(crate) fn with_defaults(&self) -> Self {
         let mut keys = self.clone();
         for key in TIMING_KEYS {
             match (key.field, key.default) {

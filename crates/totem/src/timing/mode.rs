@@ -1,6 +1,6 @@
 //! The two ways to judge silence, and how the members agree on one.
 //!
-//! *Patient* nodes wait exactly as long as corosync does. *Fast* ones suspect a member early; see [`Detection`](super::timing::Detection).
+//! *Patient* nodes wait exactly as long as corosync does. *Fast* ones suspect a member early; see [`Detection`](super::Detection).
 //! Speed must not cost another program its safety, so one member that needs patience makes the whole ring patient. Each node states
 //! its [`Stance`] in its JOINs, and in an ordered message on each new ring and after each change.
 
@@ -11,9 +11,9 @@ use ringwright_map::VecMap;
 use crate::NodeId;
 
 /// The bit beside the stance, in byte 4 of a JOIN, by which a node says that it receives nothing.
-pub(super) const DEAF: u8 = 0x20;
+pub(crate) const DEAF: u8 = 0x20;
 /// The bit by which it says that it hears less than half of the members.
-pub(super) const HEARS_FEW: u8 = 0x10;
+pub(crate) const HEARS_FEW: u8 = 0x10;
 
 /// The operator's choice: `totem.failure_detection`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -120,8 +120,8 @@ impl fmt::Display for Mode {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Stance {
     /// Its configuration says `failure_detection: fast`.
-    pub(super) insists: bool,
-    pub(super) cause: Option<Cause>,
+    pub(crate) insists: bool,
+    pub(crate) cause: Option<Cause>,
 }
 
 /// Bits of a stance on the wire. The lowest ones number its cause.
@@ -166,28 +166,28 @@ impl Stance {
 /// The last stance of each node of the nodelist that has been heard.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Stances(VecMap<NodeId, Stance>);
+pub(crate) struct Stances(VecMap<NodeId, Stance>);
 
 impl Stances {
     /// Records a stance. Returns true if it is new.
-    pub(super) fn set(&mut self, node: NodeId, stance: Stance) -> bool {
+    pub(crate) fn set(&mut self, node: NodeId, stance: Stance) -> bool {
         self.0.insert(node, stance) != Some(stance)
     }
 
     /// Forgets nodes outside a new ring, which may return with another program. A member counts as corosync until it says otherwise.
-    pub(super) fn on_ring(&mut self, members: &[NodeId]) {
+    pub(crate) fn on_ring(&mut self, members: &[NodeId]) {
         self.0.retain(|node, _| members.contains(node));
         for &member in members {
             self.0.entry(member).or_insert(Stance::COROSYNC);
         }
     }
 
-    pub(super) fn is_corosync(&self, node: NodeId) -> bool {
+    pub(crate) fn is_corosync(&self, node: NodeId) -> bool {
         self.0.get(&node) == Some(&Stance::COROSYNC)
     }
 
     /// Returns the mode of a ring of these nodes. It is the same on each node that knows their stances.
-    pub(super) fn mode(&self, nodes: &[NodeId]) -> Mode {
+    pub(crate) fn mode(&self, nodes: &[NodeId]) -> Mode {
         let all = || {
             nodes
                 .iter()

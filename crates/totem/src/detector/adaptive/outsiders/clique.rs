@@ -10,8 +10,8 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use crate::ring::lists::ascending;
-use crate::ring::timing::Timing;
+use crate::lists::ascending;
+use crate::timing::Timing;
 use crate::{Instant, NodeId};
 
 /// A report is valid for `token`, and repeated this often in that time.
@@ -22,7 +22,7 @@ const STEPS_MAX: usize = 100_000;
 
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(in crate::ring) struct Clique {
+pub(in crate::detector) struct Clique {
     /// When this node reports next; `None` unless it is on a ring without majority and quorum.
     due: Option<Instant>,
     /// The time of each node's last report, and the nodes in it, ascending.
@@ -33,7 +33,7 @@ pub(in crate::ring) struct Clique {
 
 impl Clique {
     /// Records whether the ring lacks both a majority and quorum. Rings get `consensus` to merge in the usual way.
-    pub(in crate::ring) fn set_stranded(
+    pub(in crate::detector) fn set_stranded(
         &mut self,
         is_stranded: bool,
         now: Instant,
@@ -47,7 +47,7 @@ impl Clique {
     }
 
     /// Records the report of a listed node.
-    pub(in crate::ring) fn on_report(&mut self, from: NodeId, heard: &[NodeId], now: Instant) {
+    pub(in crate::detector) fn on_report(&mut self, from: NodeId, heard: &[NodeId], now: Instant) {
         if self.due.is_some() {
             self.reports
                 .insert(from, (now, ascending(heard).into_owned()));
@@ -55,7 +55,7 @@ impl Clique {
     }
 
     /// If a report is due, picks the clique anew among `listed` nodes, and returns the nodes that this one hears.
-    pub(in crate::ring) fn poll(
+    pub(in crate::detector) fn poll(
         &mut self,
         me: NodeId,
         listed: usize,
@@ -79,7 +79,7 @@ impl Clique {
     }
 
     /// Returns true if a node has been outside the clique for `token`. Before that, its first reports may have crossed with the others'.
-    pub(in crate::ring) fn shuns(&self, node: NodeId, now: Instant, token: Duration) -> bool {
+    pub(in crate::detector) fn shuns(&self, node: NodeId, now: Instant, token: Duration) -> bool {
         self.left_out
             .get(&node)
             .is_some_and(|since| now >= *since + token)

@@ -6,10 +6,11 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::context::Context;
-use super::timers::Timer;
-use super::{Output, Target};
+use super::Judge;
 use crate::NodeId;
+use crate::detector::{Target, Verdict};
+use crate::timers::Timer;
+use crate::wire::Extension;
 
 /// The first time between two pings to a silent host. At 20 % loss in each direction, twenty unanswered pings to a host that is up
 /// happen once in 10⁸ times.
@@ -25,20 +26,15 @@ const MEMBERS_MAX: usize = 32;
 /// Number of following members that a node watches, besides the one before it. Few askers don't exceed a host's rate limit.
 const SUCCESSORS: usize = 3;
 
-impl Context {
+impl Judge<'_, '_> {
     pub(super) fn pings_members(&self, count: usize) -> bool {
-        !self.timing.detection.unreachable.is_zero() && count >= 3
-    }
-
-    /// Returns true if it is known which hosts answer pings, or doesn't matter.
-    pub(super) fn has_tried_hosts(&self) -> bool {
-        !self.pings_members(self.installed.members.len()) || self.pings.are_settled()
+        !self.view.timing.detection.unreachable.is_zero() && count >= 3
     }
 
     /// Returns the other members in the order of the token, beginning with this node's successor.
     fn others_in_turn(&self) -> Vec<NodeId> {
-        let members = self.installed.members.iter();
-        let (before, after): (Vec<_>, Vec<_>) = members.partition(|it| **it < self.me);
+        let members = self.view.members.iter();
+        let (before, after): (Vec<_>, Vec<_>) = members.partition(|it| **it < self.view.me);
         after.into_iter().skip(1).chain(before).collect()
     }
 
@@ -46,74 +42,84 @@ impl Context {
     pub(super) fn ping_new_ring(&mut self, joined: &[NodeId]) {
         let others = self.others_in_turn();
         let watched = neighbours(others.clone());
-        let pinged = if self.installed.members.len() > MEMBERS_MAX {
+        let pinged = if self.view.members.len() > MEMBERS_MAX {
             watched.clone()
         } else {
             others
         };
-        self.pings.on_ring(&pinged, watched, joined);
+        self.state.pings.on_ring(&pinged, watched, joined);
     }
 
     /// The token was here: only trials are needed until it is overdue again, `rest` and some time from now.
-    pub(super) fn expect_token(&mut self, rest: Duration) {
-        self.timers.cancel(Timer::Call);
-        self.timers.cancel(Timer::Ping);
-        if !self.pings_members(self.installed.members.len()) {
+    pub(super) fn await_token(&mut self, rest: Duration) {
+        self.view.timers.cancel(Timer::Call);
+        self.view.timers.cancel(Timer::Ping);
+        if !self.pings_members(self.view.members.len()) {
             return;
         }
-        let period = self.timing.detection.unreachable;
-        for node in self.pings.on_token(self.now, period) {
-            self.output(Output::Ping(node));
+        let period = self.view.timing.detection.unreachable;
+        for node in self.state.pings.on_token(self.view.now, period) {
+            self.view.verdicts.push(Verdict::Ping(node));
         }
-        let usual = rest.max(self.pace.longest());
-        let margin = self.timing.retransmit() * 2;
-        self.start(Timer::Ping, usual + margin);
+        let usual = rest.max(self.view.pace.longest());
+        let margin = self.view.timing.retransmit() * 2;
+        self.view.start(Timer::Ping, usual + margin);
         // All members have seen the last rotations, but not all remember the same earlier ones.
-        let common = rest + self.pace.last_transit() + period / 2;
+        let common = rest + self.view.pace.last_transit() + period / 2;
         if common < usual {
-            self.start(Timer::Call, common + margin);
+            self.view.start(Timer::Call, common + margin);
         }
     }
 
     /// Asks the members that watch this node for the token. They may be pinging its host already, through a long queue.
     pub(super) fn call_watchers(&mut self) {
         for node in neighbours(self.others_in_turn().into_iter().rev().collect()) {
-            self.send_hold_cancel(Target::Node(node), None);
+            self.view
+                .send_hold_cancel(Target::Node(node), Extension::Alive);
         }
     }
 
     /// Pings the hosts again, until the token returns or `token` has passed. Returns those of `others` that are silent. Once this
     /// node gathers, it `is_alarmed`, and asks all of them.
     pub(super) fn ping_again(&mut self, others: &[NodeId], is_alarmed: bool) -> Vec<NodeId> {
-        if !self.pings_members(others.len() + 1) || !self.pings.are_useful() {
+        if !self.pings_members(others.len() + 1) || !self.state.pings.are_useful() {
             return Vec::new();
         }
-        let (began, last) = self.pings.silence().unwrap_or((self.now, self.now));
-        let waited = self.now.since(began);
+        let (began, last) = self
+            .state
+            .pings
+            .silence()
+            .unwrap_or((self.view.now, self.view.now));
+        let waited = self.view.now.since(began);
         let calls = |at: Duration| at.as_nanos() / STALL.as_nanos();
-        let is_deaf = !self.pings.has_answer() && calls(waited) > calls(last.since(began));
+        let is_deaf = !self.state.pings.has_answer() && calls(waited) > calls(last.since(began));
         // If a process was killed, its host refuses this datagram. The others learn from it that this node is alive.
-        if waited.is_zero() && self.is_large() {
-            for node in self.pings.watched().to_vec() {
-                self.send_hold_cancel(Target::Node(node), None);
+        if waited.is_zero() && self.view.scale().is_large() {
+            for node in self.state.pings.watched().to_vec() {
+                self.view
+                    .send_hold_cancel(Target::Node(node), Extension::TokenOverdue);
             }
         } else if waited.is_zero() || is_deaf && !is_alarmed {
-            self.send_hold_cancel(Target::All, None);
+            self.view
+                .send_hold_cancel(Target::All, Extension::TokenOverdue);
         }
         let interval = (waited / 32).clamp(INTERVAL, STALL);
         let pings = self
+            .state
             .pings
-            .ask(self.now, others, is_alarmed, interval + STALL);
-        if waited < self.timing.token && !self.pings.have_all_answered() {
-            self.start(Timer::Ping, interval);
+            .ask(self.view.now, others, is_alarmed, interval + STALL);
+        if waited < self.view.timing.token && !self.state.pings.have_all_answered() {
+            self.view.start(Timer::Ping, interval);
         }
         for node in pings {
-            self.output(Output::Ping(node));
+            self.view.verdicts.push(Verdict::Ping(node));
         }
         // Answers wait in the socket while this process waits for the processor.
-        let period = self.timing.detection.unreachable;
-        let period = period.max(self.pace.lateness(self.now) * 4);
-        self.pings.silent(self.now, others, is_alarmed, period)
+        let period = self.view.timing.detection.unreachable;
+        let period = period.max(self.view.pace.lateness(self.view.now) * 4);
+        self.state
+            .pings
+            .silent(self.view.now, others, is_alarmed, period)
     }
 }
 

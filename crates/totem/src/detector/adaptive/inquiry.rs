@@ -5,9 +5,10 @@
 
 use alloc::vec::Vec;
 
-use super::context::Context;
-use super::{Output, Target};
+use super::Judge;
 use crate::NodeId;
+use crate::detector::{Target, Verdict};
+use crate::wire::Extension;
 
 /// The most nodes that are called at a time. If many are missing, processors may be overloaded.
 const CALLS_MAX: usize = 8;
@@ -15,59 +16,71 @@ const CALLS_MAX: usize = 8;
 /// Pings that a quiet candidate's host must leave unanswered, one with each JOIN.
 const UNANSWERED_MIN: u32 = 6;
 
-impl Context {
+impl Judge<'_, '_> {
     /// Asks nodes for their JOIN. A call is a hold cancel, which corosync ignores while it gathers. A patient ring only calls those
     /// that have answered before.
     pub(super) fn call(&mut self, mut called: Vec<NodeId>) {
-        if self.is_corosync() {
-            return;
-        }
         if self.suspect_timeout().is_none() {
-            called.retain(|&it| self.arrivals.last(it).is_some() && !self.stances.is_corosync(it));
+            called.retain(|&it| {
+                self.state.arrivals.last(it).is_some() && !self.view.modes.stances.is_corosync(it)
+            });
         }
         if called.len() > CALLS_MAX {
             // Those that are really gone must not take all turns.
-            let first = self.next_random() % called.len() as u64;
+            let first = self.view.random.next() % called.len() as u64;
             called.rotate_left(usize::try_from(first).unwrap_or(0));
             called.truncate(CALLS_MAX);
         }
         for node in called {
-            self.send_hold_cancel(Target::Node(node), None);
+            self.view
+                .send_hold_cancel(Target::Node(node), Extension::JoinRequest);
         }
     }
 
     /// Answers a call with the last JOIN. A new one would tell from its ring sequence that this node has given up the commit token.
     pub(super) fn answer_call(&mut self, from: NodeId) {
-        let is_meant = from != self.me && self.lists.is_proc(from) && !self.is_corosync();
-        if is_meant && !self.is_disk_stuck(self.timing.consensus) && !self.join_sent.is_empty() {
-            self.stats.memb_join_tx += 1;
-            self.unicast(from, self.join_sent.clone());
+        if from != self.view.me && self.view.lists.is_proc(from) {
+            self.view.verdicts.push(Verdict::RepeatJoin(from));
         }
     }
 
     /// Returns true if no other node has just sent a JOIN. Unanswered pings mean nothing then.
     pub(super) fn may_be_cut_off(&self) -> bool {
-        let others = self.lists.proc().iter().filter(|node| **node != self.me);
-        let latest = others.filter_map(|node| self.arrivals.last(*node)).max();
-        latest.is_none_or(|at| self.now >= at + self.usual_answer())
+        let others = self
+            .view
+            .lists
+            .proc()
+            .iter()
+            .filter(|node| **node != self.view.me);
+        let latest = others
+            .filter_map(|node| self.state.arrivals.last(*node))
+            .max();
+        latest.is_none_or(|at| self.view.now >= at + self.usual_answer())
     }
 
     /// Pings the host of a candidate that this node waits for while it gathers, if that has gone quiet. Returns true once the node and
     /// its host have been silent for as long as it takes to lose a token.
     pub(super) fn is_lost(&mut self, node: NodeId) -> bool {
-        let is_member = self.is_member(node);
-        let visit = self.visits.filter(|_| is_member).map(|it| it.accepted);
-        let may_ask = self.pings_members(self.lists.proc().len()) && self.pings.may_judge(node);
-        let Some(last) = self.arrivals.last_sign(node).max(visit).filter(|_| may_ask) else {
+        let is_member = self.view.is_member(node);
+        let visit = self.view.last_visit.filter(|_| is_member);
+        let may_ask =
+            self.pings_members(self.view.lists.proc().len()) && self.state.pings.may_judge(node);
+        let Some(last) = self
+            .state
+            .arrivals
+            .last_sign(node)
+            .max(visit)
+            .filter(|_| may_ask)
+        else {
             return false;
         };
-        if self.now < last + self.usual_answer() {
+        if self.view.now < last + self.usual_answer() {
             return false;
         }
-        self.output(Output::Ping(node));
-        let (first, count) = self.arrivals.on_ping(node, self.now);
+        self.view.verdicts.push(Verdict::Ping(node));
+        let (first, count) = self.state.arrivals.on_ping(node, self.view.now);
         // On a slow network, they may all still be on their way.
-        let are_lost = count > UNANSWERED_MIN && self.now >= first + self.usual_answer();
-        are_lost && self.now >= last + self.timing.rest() + self.loss()
+        let are_lost = count > UNANSWERED_MIN && self.view.now >= first + self.usual_answer();
+        are_lost && self.view.now >= last + self.view.timing.rest() + self.loss()
     }
 }

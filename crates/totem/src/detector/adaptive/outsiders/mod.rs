@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use super::timing::Timing;
+use crate::timing::Timing;
 use crate::{Instant, NodeId};
 
 /// A ring needs about half as many rotations to synchronise its services and for its programs to agree. Work is done in the rest.

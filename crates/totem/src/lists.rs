@@ -10,7 +10,7 @@ use crate::NodeId;
 /// first.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Lists {
+pub(crate) struct Lists {
     proc: Vec<NodeId>,
     failed: Vec<NodeId>,
 }
@@ -28,7 +28,7 @@ fn holds(list: &[NodeId], node: NodeId) -> bool {
 }
 
 /// Sorts a list from another node, which may be in any order.
-pub(super) fn ascending(list: &[NodeId]) -> Cow<'_, [NodeId]> {
+pub(crate) fn ascending(list: &[NodeId]) -> Cow<'_, [NodeId]> {
     if list.is_sorted_by(|a, b| a < b) {
         return Cow::Borrowed(list);
     }
@@ -39,78 +39,78 @@ pub(super) fn ascending(list: &[NodeId]) -> Cow<'_, [NodeId]> {
 }
 
 /// Returns true if all nodes of `a` are in `b`. Both must be ascending.
-pub(super) fn subset(a: &[NodeId], b: &[NodeId]) -> bool {
+pub(crate) fn subset(a: &[NodeId], b: &[NodeId]) -> bool {
     let mut b = b.iter();
     a.len() <= b.len() && a.iter().all(|node| b.by_ref().any(|other| other == node))
 }
 
 impl Lists {
-    pub(super) fn reset(&mut self, members: &[NodeId]) {
+    pub(crate) fn reset(&mut self, members: &[NodeId]) {
         self.proc = ascending(members).into_owned();
         self.failed.clear();
     }
 
     /// Keeps only these nodes in the failed list.
-    pub(super) fn forgive(&mut self, still_failed: &[NodeId]) {
+    pub(crate) fn forgive(&mut self, still_failed: &[NodeId]) {
         self.failed.retain(|node| still_failed.contains(node));
     }
 
     /// Removes these nodes from the failed list. Returns those that were in it.
-    pub(super) fn reinstate(&mut self, nodes: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    pub(crate) fn reinstate(&mut self, nodes: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         let failed = self.failed.iter().copied();
         let back = failed.filter(|node| nodes.contains(node)).collect();
         self.failed.retain(|node| !nodes.contains(node));
         back
     }
 
-    pub(super) fn proc(&self) -> &[NodeId] {
+    pub(crate) fn proc(&self) -> &[NodeId] {
         &self.proc
     }
 
-    pub(super) fn failed(&self) -> &[NodeId] {
+    pub(crate) fn failed(&self) -> &[NodeId] {
         &self.failed
     }
 
-    pub(super) fn is_proc(&self, node: NodeId) -> bool {
+    pub(crate) fn is_proc(&self, node: NodeId) -> bool {
         holds(&self.proc, node)
     }
 
-    pub(super) fn is_failed(&self, node: NodeId) -> bool {
+    pub(crate) fn is_failed(&self, node: NodeId) -> bool {
         holds(&self.failed, node)
     }
 
-    pub(super) fn is_candidate(&self, node: NodeId) -> bool {
+    pub(crate) fn is_candidate(&self, node: NodeId) -> bool {
         self.is_proc(node) && !self.is_failed(node)
     }
 
     /// Adds a node to the join list. Returns true if it is new.
-    pub(super) fn add_proc(&mut self, node: NodeId) -> bool {
+    pub(crate) fn add_proc(&mut self, node: NodeId) -> bool {
         add(&mut self.proc, node)
     }
 
     /// Adds a node to the failed list. Returns true if it is new.
-    pub(super) fn add_failed(&mut self, node: NodeId) -> bool {
+    pub(crate) fn add_failed(&mut self, node: NodeId) -> bool {
         add(&mut self.failed, node)
     }
 
     /// Returns the candidates for the ring: the join list minus the failed list, ascending.
-    pub(super) fn candidates(&self) -> impl Iterator<Item = NodeId> + '_ {
+    pub(crate) fn candidates(&self) -> impl Iterator<Item = NodeId> + '_ {
         let proc = self.proc.iter().copied();
         proc.filter(|&node| !self.is_failed(node))
     }
 
     /// Returns true if these lists equal ours as sets.
-    pub(super) fn equal(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
+    pub(crate) fn equal(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
         *ascending(proc) == *self.proc && *ascending(failed) == *self.failed
     }
 
     /// Returns true if these lists contain nothing new.
-    pub(super) fn cover(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
+    pub(crate) fn cover(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
         subset(&ascending(proc), &self.proc) && subset(&ascending(failed), &self.failed)
     }
 
     /// Returns the lists for a LEAVE, in which `node` is not a candidate and comes last in the failed list.
-    pub(super) fn without(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
+    pub(crate) fn without(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
         let others = |list: &[NodeId]| {
             list.iter()
                 .copied()

@@ -1,10 +1,14 @@
 //! The ring's timers and constants, with corosync's defaults and formulas.
 
+mod detection;
+pub(crate) mod keys;
+pub(crate) mod mode;
+
 use core::fmt;
 use core::time::Duration;
 
-pub use super::detection::Detection;
-use super::mode::{Cause, FailureDetection, Mode};
+pub use detection::Detection;
+use mode::{Cause, FailureDetection, Mode};
 
 /// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` means the default, as 0 does unless it disables
 /// something.
@@ -106,34 +110,44 @@ impl core::error::Error for TimingError {}
 
 /// The effective timers and constants of a ring, from [`TimingKeys`]. They have passed corosync's checks.
 ///
-/// Methods return the values that other crates need; [`TIMING_KEYS`](super::keys::TIMING_KEYS) reads any value by name.
+/// Methods return the values that other crates need; [`TIMING_KEYS`](keys::TIMING_KEYS) reads any value by name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Timing {
-    pub(super) token: Duration,
-    pub(super) token_warning: u32,
-    pub(super) token_retransmit: Duration,
-    pub(super) hold: Duration,
-    pub(super) join: Duration,
-    pub(super) send_join: Duration,
-    pub(super) consensus: Duration,
-    pub(super) merge: Duration,
+    pub(crate) token: Duration,
+    pub(crate) token_warning: u32,
+    pub(crate) token_retransmit: Duration,
+    pub(crate) hold: Duration,
+    pub(crate) join: Duration,
+    pub(crate) send_join: Duration,
+    pub(crate) consensus: Duration,
+    pub(crate) merge: Duration,
     /// Used by the transport, not by the ring.
-    pub(super) downcheck: Duration,
-    pub(super) fail_recv_const: u32,
-    pub(super) seqno_unchanged_const: u32,
+    pub(crate) downcheck: Duration,
+    pub(crate) fail_recv_const: u32,
+    pub(crate) seqno_unchanged_const: u32,
     /// True if this node agrees to a ring with a [floor](crate::wire::Floor).
-    pub(super) has_floor: bool,
-    pub(super) window_size: u32,
-    pub(super) max_messages: u32,
+    pub(crate) has_floor: bool,
+    pub(crate) window_size: u32,
+    pub(crate) max_messages: u32,
     /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or `window_size` is configured.
-    pub(super) burst_max: u32,
-    pub(super) miss_count_const: u32,
-    pub(super) heartbeat_failures_allowed: u32,
-    pub(super) max_network_delay: Duration,
-    pub(super) cancel_token_hold_on_retransmit: bool,
-    pub(super) detection: Detection,
-    pub(super) failure_detection: FailureDetection,
+    pub(crate) burst_max: u32,
+    pub(crate) miss_count_const: u32,
+    /// A missing message is resent at this many visits in a row, and then only as often as a token.
+    pub(crate) resends_unpaced: u32,
+    /// An idle token goes on resting for this many visits at which a member lacks a message.
+    pub(crate) rests_while_missing: u32,
+    /// Losses don't shorten packets below this many bytes.
+    pub(crate) packet_min: usize,
+    /// Other nodes may only join a new ring once its token has returned this often, which shows that all members have installed it.
+    pub(crate) visits_to_install: u32,
+    /// The time between JOINs, and the wait for suspects, grow by their configured length with each of this many candidates.
+    pub(crate) candidates_per_step: usize,
+    pub(crate) heartbeat_failures_allowed: u32,
+    pub(crate) max_network_delay: Duration,
+    pub(crate) cancel_token_hold_on_retransmit: bool,
+    pub(crate) detection: Detection,
+    pub(crate) failure_detection: FailureDetection,
     /// The reason why these timers themselves ask for patience.
     patience: Option<Cause>,
 }
@@ -209,6 +223,11 @@ impl Timing {
             max_messages: value(keys.max_messages),
             burst_max: if bounded { 0 } else { BURST_MAX },
             miss_count_const: value(keys.miss_count_const),
+            resends_unpaced: 8,
+            rests_while_missing: u32::MAX,
+            packet_min: 0,
+            visits_to_install: 2,
+            candidates_per_step: 16,
             heartbeat_failures_allowed: value(keys.heartbeat_failures_allowed),
             max_network_delay: ms(max_network_delay),
             cancel_token_hold_on_retransmit: keys.cancel_token_hold_on_retransmit == Some(true),
@@ -327,6 +346,12 @@ impl Timing {
         Self {
             burst_max: 0,
             has_floor: false,
+            resends_unpaced: u32::MAX,
+            // This stands for programs that keep sending, and so keep the token moving while a message is missing.
+            rests_while_missing: 0,
+            packet_min: usize::MAX,
+            visits_to_install: 0,
+            candidates_per_step: usize::MAX,
             detection: Detection::OFF,
             failure_detection: FailureDetection::Auto,
             patience: Some(Cause::Corosync),
@@ -344,7 +369,7 @@ impl Timing {
     }
 
     /// Returns the retransmission timeout of the token, not counting its rest.
-    pub(super) fn retransmit(&self) -> Duration {
+    pub(crate) fn retransmit(&self) -> Duration {
         match self.detection.pulse {
             Duration::ZERO => self.token_retransmit,
             pulse => self.token_retransmit.min(pulse / 4),
@@ -352,7 +377,7 @@ impl Timing {
     }
 
     /// Returns the token loss timeout, given the longest recent rotation.
-    pub(super) fn loss(&self, longest: Duration) -> Duration {
+    pub(crate) fn loss(&self, longest: Duration) -> Duration {
         match self.detection.silence {
             Duration::ZERO => self.token,
             silence => self.token.min(silence.max(longest * 3 / 2)),
@@ -360,7 +385,7 @@ impl Timing {
     }
 
     /// Returns how long to wait for silent suspects if other nodes answer.
-    pub(super) fn suspect_timeout(&self) -> Option<Duration> {
+    pub(crate) fn suspect_timeout(&self) -> Option<Duration> {
         let suspect_timeout = self.detection.suspect_timeout;
         let three_joins = (self.join + self.send_join) * 3;
         (!suspect_timeout.is_zero()).then(|| suspect_timeout.max(three_joins))

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
-use super::timing::Timing;
+use crate::timing::Timing;
 use crate::{Instant, NodeId};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,5 +89,33 @@ impl Suspicions {
             // The host has answered, so wait only long enough for a restarting node to send a JOIN.
             Reason::Refused => since + timing.join,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pings_that_were_wrong_about_one_node_fail_no_other_at_once() {
+        use Reason::{Refused, Silent, Unreachable};
+        for (heard, other, millis) in [
+            (Unreachable, Unreachable, 1000),
+            (Unreachable, Refused, 50),
+            (Silent, Unreachable, 0),
+            (Refused, Unreachable, 0),
+        ] {
+            let (mut suspicions, timing, now) =
+                (Suspicions::default(), Timing::new(5), Instant::ZERO);
+            suspicions.add(NodeId(2), now, heard);
+            suspicions.add(NodeId(3), now, other);
+            suspicions.hear(NodeId(2), now, &timing);
+            let due = suspicions.due(NodeId(3), Duration::from_secs(1), &timing);
+            assert_eq!(
+                due,
+                Some(now + Duration::from_millis(millis)),
+                "{heard:?}, {other:?}"
+            );
+        }
     }
 }

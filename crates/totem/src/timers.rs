@@ -6,7 +6,7 @@ use crate::Instant;
 
 /// A named deadline. Timers due at the same time expire in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Timer {
+pub(crate) enum Timer {
     /// No token for the whole token timeout.
     TokenLoss,
     /// No token for a while: resend the last one.
@@ -59,39 +59,39 @@ const ALL: [Timer; 15] = [
 
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Timers([Option<Instant>; ALL.len()]);
+pub(crate) struct Timers([Option<Instant>; ALL.len()]);
 
 impl Timers {
-    pub(super) fn set(&mut self, timer: Timer, at: Instant) {
+    pub(crate) fn set(&mut self, timer: Timer, at: Instant) {
         self.0[timer as usize] = Some(at);
     }
 
     /// Moves a timer to `to` if its deadline is within `shortly` before or after that.
-    pub(super) fn align(&mut self, timer: Timer, to: Instant, shortly: Duration) {
+    pub(crate) fn align(&mut self, timer: Timer, to: Instant, shortly: Duration) {
         let deadline = &mut self.0[timer as usize];
         if deadline.is_some_and(|at| at.since(to).max(to.since(at)) <= shortly) {
             *deadline = Some(to);
         }
     }
 
-    pub(super) fn cancel(&mut self, timer: Timer) {
+    pub(crate) fn cancel(&mut self, timer: Timer) {
         self.0[timer as usize] = None;
     }
 
-    pub(super) fn is_set(&self, timer: Timer) -> bool {
+    pub(crate) fn is_set(&self, timer: Timer) -> bool {
         self.0[timer as usize].is_some()
     }
 
-    pub(super) fn at(&self, timer: Timer) -> Option<Instant> {
+    pub(crate) fn at(&self, timer: Timer) -> Option<Instant> {
         self.0[timer as usize]
     }
 
-    pub(super) fn next(&self) -> Option<Instant> {
+    pub(crate) fn next(&self) -> Option<Instant> {
         self.0.iter().flatten().min().copied()
     }
 
     /// Removes and returns the earliest timer that is due at `now`.
-    pub(super) fn expire(&mut self, now: Instant) -> Option<Timer> {
+    pub(crate) fn expire(&mut self, now: Instant) -> Option<Timer> {
         let due = ALL
             .into_iter()
             .filter(|&t| self.0[t as usize].is_some_and(|at| at <= now));

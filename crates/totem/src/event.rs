@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use super::mode::Mode;
+use crate::timing::mode::Mode;
 use crate::wire::Malformed;
 use crate::{NodeId, RingId};
 
@@ -185,7 +185,7 @@ pub enum Event {
     Apart(NodeId),
     /// This process was paused for a while; datagrams from that time are discarded.
     Paused,
-    /// The ring sequence was above [`RING_SEQ_MAX`](super::RING_SEQ_MAX): ring numbering restarts from this value.
+    /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),
     /// Silence is judged in this mode from now on, in which a host may stand still for this long.
     Mode(Mode, Duration),

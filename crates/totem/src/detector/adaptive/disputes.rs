@@ -1,10 +1,10 @@
-//! The members' accusations since the last ring. `gather/accusations.rs` draws the conclusions.
+//! The members' accusations since the last ring. `accusations.rs` draws the conclusions.
 
 use alloc::collections::BTreeSet;
 
 use ringwright_map::VecMap;
 
-use super::mode::HEARS_FEW;
+use crate::timing::mode::HEARS_FEW;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
 
