@@ -45,6 +45,7 @@ fn frames() -> Vec<(&'static str, Frame)> {
         ring_seq: 9,
         proc_list: nodes(64),
         failed_list: nodes(8),
+        observations: None,
     };
     let members = nodes(64)
         .into_iter()

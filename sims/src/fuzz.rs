@@ -13,7 +13,7 @@ use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
     Commit, CommitEntry, Extension, Floor, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
-    RetransmitRequest, Token,
+    Observations, RetransmitRequest, Token,
 };
 
 /// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
@@ -267,6 +267,12 @@ impl SingleNode {
                 ring_seq: ring_id.seq,
                 proc_list: script.nodes(),
                 failed_list: script.nodes(),
+                observations: floor(script).map(|it| Observations {
+                    has_majority: it.serial & 1 == 0,
+                    was_away: it.serial & 2 == 0,
+                    broken_paths: u16::from(it.serial & 4 == 0),
+                    unheard: script.nodes(),
+                }),
             }),
             4 => Frame::Commit(self.commit(script, header, ring_id)),
             _ => Frame::HoldCancel(HoldCancel {
@@ -274,7 +280,8 @@ impl SingleNode {
                 ring_id,
                 extension: floor(script).map_or(Extension::None, |floor| match floor.holder {
                     NodeId(0) if floor.serial % 2 == 0 => Extension::FloorRequest,
-                    NodeId(0) => Extension::Hears(script.nodes()),
+                    NodeId(0) if floor.serial % 4 == 1 => Extension::TokenOverdue,
+                    NodeId(0) => Extension::Isolated,
                     _ => Extension::FloorGrant(floor, script.number(seq)),
                 }),
             }),

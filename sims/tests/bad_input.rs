@@ -46,6 +46,7 @@ fn frames(ring_id: RingId) -> Vec<Frame> {
             ring_seq: ring_id.seq,
             proc_list: members.to_vec(),
             failed_list: Vec::new(),
+            observations: None,
         }),
         Frame::Commit(Commit {
             header,
@@ -107,6 +108,7 @@ fn senders_outside_the_nodelist_are_dropped() {
         ring_seq: 400,
         proc_list: vec![stranger, NodeId(2)],
         failed_list: vec![NodeId(1)],
+        observations: None,
     };
     let merge = MergeDetect {
         header,
@@ -127,6 +129,7 @@ fn senders_outside_the_nodelist_are_dropped() {
         ring_seq: 400,
         proc_list: (1..=384).map(NodeId).collect(),
         failed_list: Vec::new(),
+        observations: None,
     };
     let before = dropped(&c, 2);
     c.inject(2, join.encode()).inject(2, merge.encode());
@@ -174,6 +177,7 @@ fn a_ring_sequence_above_the_limit_is_ignored() {
         ring_seq: (1 << 62) + 1,
         proc_list: [1, 2, 3].map(NodeId).to_vec(),
         failed_list: Vec::new(),
+        observations: None,
     };
     c.inject(2, join.encode());
     join.ring_seq += 4;
@@ -194,6 +198,7 @@ fn a_spoofed_node_can_rejoin() {
             ring_seq,
             proc_list: [1, 2, 3].map(NodeId).to_vec(),
             failed_list: Vec::new(),
+            observations: None,
         };
         for _ in 0..100 {
             c.inject(1, join.encode());

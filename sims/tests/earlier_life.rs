@@ -17,6 +17,7 @@ fn committed() -> (Node, Commit) {
             ring_seq: 4,
             proc_list: vec![other, me],
             failed_list: Vec::new(),
+            observations: None,
         }),
     );
     let old = CommitEntry {

@@ -96,11 +96,11 @@ fn a_deaf_member_gets_no_healthy_one_excluded() {
     }
 }
 
-/// The members reinstate them at very different times.
+/// The members exclude and readmit them at very different times.
 #[test]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     let lost = [3, 4, 5, 6, 7];
-    for seed in [4, 5, 6, 7, 19, 150, 276, 1326] {
+    for seed in 0..8 {
         let mut c = uneven("transport: udpu", seed);
         for node in lost {
             c.isolate(&[node])

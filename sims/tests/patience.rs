@@ -63,10 +63,6 @@ const FAULTS: [Fault; 8] = {
 /// A fault counts against ringwright if it costs corosync less in each of this many runs.
 const COROSYNC_RUNS: u32 = 24;
 
-/// Faults after which healthy nodes once lost each other. In the first three a slow node calls while a ring is being installed. In
-/// the others a node returns, and declares a member failed that it doesn't hear yet.
-const HARD_SEEDS: [u64; 7] = [1019, 1344, 4409, 4158, 4268, 8709, 9819];
-
 /// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
 #[derive(Clone, Copy, Debug)]
 struct Loss {
@@ -217,6 +213,28 @@ impl Case {
         })
     }
 
+    /// Describes each of the two rings, of ringwright alone and mixed, that the fault costs more than a ring of corosync.
+    fn comparisons_lost(&self) -> Vec<String> {
+        let compare = |corosync: &[u32]| {
+            let ours = self.loss(corosync, self.length)?;
+            let is_worse = |theirs: Loss| {
+                ours.after + self.spread() < theirs.after
+                    || ours.splits_others && !theirs.splits_others
+            };
+            self.corosync().all(is_worse).then(|| {
+                let Self { seed, fault, victim, nodes, length, .. } = self;
+                let (theirs, timers) = (self.corosync().next(), self.conf.split('}').next().unwrap().replace('\n', " "));
+                format!(
+                    "RINGWRIGHT_SEED={seed}: {fault:?} of node {victim} of {nodes} for {length:?}, corosync on {corosync:?}: {ours:?}, corosync alone {theirs:?}; {timers}"
+                )
+            })
+        };
+        [&[][..], &self.mixed]
+            .into_iter()
+            .filter_map(compare)
+            .collect()
+    }
+
     /// corosync's verdict on the same fault varies with the place of its idle token, its repetitions of it, and its pings on knet.
     fn spread(&self) -> Duration {
         let timing = settings(&self.conf, &[], 0).timing;
@@ -230,40 +248,115 @@ impl Case {
 #[test]
 fn no_fault_costs_a_patient_ring_more_than_corosync() {
     let number = |name| std::env::var(name).ok()?.parse::<u64>().ok();
-    let seeds: Vec<u64> = match (number("RINGWRIGHT_SEED"), number("RINGWRIGHT_SCHEDULES")) {
-        (Some(seed), _) => vec![seed],
-        (None, Some(count)) => (0..count).collect(),
-        (None, None) => (0..55).chain(HARD_SEEDS).collect(),
+    let seeds = match (number("RINGWRIGHT_SEED"), number("RINGWRIGHT_SCHEDULES")) {
+        (Some(seed), _) => seed..seed + 1,
+        (None, count) => 0..count.unwrap_or(55),
     };
-    let (mut worse, mut losses) = (Vec::new(), 0);
-    for &seed in &seeds {
-        let case = Case::draw(seed);
-        for corosync in [&[][..], &case.mixed] {
-            let Some(ours) = case.loss(corosync, case.length) else {
-                continue;
-            };
-            losses += 1;
-            let is_worse = |theirs: Loss| {
-                ours.after + case.spread() < theirs.after
-                    || ours.splits_others && !theirs.splits_others
-            };
-            if case.corosync().all(is_worse) {
-                let theirs = case.corosync().next();
-                let Case { fault, length, .. } = case;
-                let timers = case.conf.split('}').next().unwrap().replace('\n', " ");
-                worse.push(format!(
-                    "RINGWRIGHT_SEED={seed}: {fault:?} of node {} of {} for {length:?}, corosync on {corosync:?}: {ours:?}, corosync alone {theirs:?}; {timers}",
-                    case.victim, case.nodes
-                ));
-            }
-        }
-    }
+    let worse: Vec<_> = seeds
+        .clone()
+        .flat_map(|seed| Case::draw(seed).comparisons_lost())
+        .collect();
     println!(
-        "{} faults on two rings each, {losses} losses, {} worse",
-        seeds.len(),
+        "{} faults on two rings each, {} worse",
+        seeds.count(),
         worse.len()
     );
     assert!(worse.is_empty(), "{}", worse.join("\n"));
+}
+
+/// Asserts that no healthy nodes lose each other for these lengths of a fault, unless they may among corosync nodes alone.
+fn assert_no_split(
+    nodes: u32,
+    totem: &str,
+    corosync: &[u32],
+    (fault, victim): (Fault, u32),
+    millis: std::ops::Range<u64>,
+) {
+    for seed in millis.step_by(40) {
+        let (phase, length) = (
+            Duration::from_millis(seed % 170),
+            Duration::from_millis(seed),
+        );
+        let case = Case {
+            seed,
+            nodes,
+            conf: conf(nodes, totem),
+            fault,
+            victim,
+            phase,
+            length,
+            mixed: corosync.to_vec(),
+        };
+        let splits = |loss: Loss| loss.splits_others;
+        assert!(
+            !case.loss(corosync, length).is_some_and(splits) || case.corosync().any(splits),
+            "{case:?}"
+        );
+    }
+}
+
+/// libknet uses a link again long after ringwright does, so the node that returns hears all members but corosync.
+#[test]
+fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
+    let totem = "token: 1000\ntoken_coefficient: 0";
+    assert_no_split(4, totem, &[2], (Fault::Cut, 1), 900..1500);
+    assert_no_split(5, totem, &[4, 5], (Fault::Mute, 3), 900..1500);
+}
+
+/// corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
+#[test]
+fn a_node_whose_outage_ends_late_waits_for_its_links() {
+    assert_no_split(3, "token: 1000", &[1], (Fault::Mute, 2), 3200..3700);
+    assert_no_split(
+        3,
+        "token: 1000\ntoken_coefficient: 0",
+        &[1],
+        (Fault::Unplug, 2),
+        1100..1400,
+    );
+}
+
+/// It excludes a healthy member that it doesn't hear yet.
+#[test]
+fn a_corosync_that_answers_late_gives_way() {
+    assert_no_split(
+        5,
+        "token: 1000\ntoken_coefficient: 0",
+        &[2, 3],
+        (Fault::Stall, 2),
+        1100..1400,
+    );
+    assert_no_split(
+        3,
+        "token: 1000\ntoken_coefficient: 0",
+        &[1, 2],
+        (Fault::Pause, 1),
+        1900..2200,
+    );
+}
+
+/// The slow node's call reaches some members just after they have installed a ring, and the others just before.
+#[test]
+fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
+    assert_no_split(
+        8,
+        "transport: udpu\ntoken: 10000",
+        &[6],
+        (Fault::Delay, 3),
+        11_000..11_400,
+    );
+}
+
+/// The deaf corosync has swallowed the commit token, and hears again just before it gives up on the other corosync.
+#[test]
+fn a_corosync_that_has_passed_on_the_commit_token_is_not_taken_for_dead() {
+    assert_no_split(
+        3,
+        "transport: udpu\ntoken: 1000",
+        &[2, 3],
+        (Fault::Deaf, 3),
+        3200..3700,
+    );
 }
 
 fn modes(c: &Cluster, nodes: &[u32]) -> Vec<Mode> {

@@ -142,17 +142,7 @@ fn downlink_fails(seed: u64) {
 
 #[test]
 fn members_that_hear_only_each_other_exclude_nobody() {
-    [5, 222, 614, 766].into_iter().for_each(downlink_fails);
-}
-
-#[test]
-fn an_accused_member_that_waits_for_the_commit_token_speaks_up() {
-    [471, 887, 1498].into_iter().for_each(downlink_fails);
-}
-
-#[test]
-fn a_member_is_reinstated_although_another_was_in_vain() {
-    downlink_fails(2454);
+    (0..8).for_each(downlink_fails);
 }
 
 #[test]
@@ -345,37 +335,72 @@ fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
     }
 }
 
+/// Returns true if a fast ring keeps all members while node 2 sends long messages over links that have just narrowed.
+fn keeps_members_behind_queue(
+    nodes: u32,
+    shared: End,
+    queue: u64,
+    bursts_before: u64,
+    phase: u64,
+) -> bool {
+    let mut c = idle(settings(&conf(nodes, ""), &[], 1));
+    let (all, rings) = (without(nodes, &[]), c.rings(2).len());
+    c.pass(Duration::from_millis(phase));
+    for burst in 0..=bursts_before {
+        if burst == bursts_before {
+            let narrow = Link {
+                rate: 2000,
+                queue: Duration::from_millis(queue),
+                shared: Some(shared),
+                ..Link::default()
+            };
+            c.link(&all, &all, narrow);
+        }
+        for _ in 0..8 {
+            c.multicast(2, 60_000);
+        }
+        c.pass(Duration::from_secs(1));
+    }
+    let since = c.pass(Duration::from_secs(30)).rings(2).split_off(rings);
+    since.iter().all(|it| it.members.len() == all.len())
+}
+
 /// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
 #[test]
 fn a_fast_ring_keeps_its_members_while_messages_trickle() {
-    for (shared, queue, bursts_before) in [
-        (End::Sender, 400, 0),
-        (End::Receiver, 400, 4),
-        (End::Sender, 50, 4),
+    for (nodes, shared, queue, bursts_before, phase) in [
+        (8, End::Sender, 400, 0, 0),
+        (8, End::Receiver, 400, 4, 0),
+        (8, End::Sender, 50, 4, 0),
+        (5, End::Sender, 557, 0, 73),
+        (3, End::Sender, 658, 4, 11),
+        (8, End::Sender, 627, 0, 95),
     ] {
-        let mut c = idle(settings(&conf(8, ""), &[], 1));
-        let (all, rings) = (without(8, &[]), c.rings(2).len());
-        for burst in 0..=bursts_before {
-            if burst == bursts_before {
-                let narrow = Link {
-                    rate: 2000,
-                    queue: Duration::from_millis(queue),
-                    shared: Some(shared),
-                    ..Link::default()
-                };
-                c.link(&all, &all, narrow);
-            }
-            for _ in 0..8 {
-                c.multicast(2, 60_000);
-            }
-            c.pass(Duration::from_secs(1));
-        }
-        let since = c.pass(Duration::from_secs(30)).rings(2).split_off(rings);
         assert!(
-            since.iter().all(|it| it.members.len() == 8),
-            "{shared:?}, {queue}"
+            keeps_members_behind_queue(nodes, shared, queue, bursts_before, phase),
+            "{nodes} nodes, {shared:?}, {queue}"
         );
     }
+}
+
+#[test]
+#[ignore = "takes a minute"]
+fn long_few_queues_cost_a_fast_ring_a_member() {
+    let is_lost = |seed: &u64| {
+        let mut rng = Rng::new(*seed);
+        let (nodes, shared) = (
+            *rng.pick(&[3, 5, 8]),
+            *rng.pick(&[End::Sender, End::Receiver]),
+        );
+        let case = (rng.range(50, 1000), *rng.pick(&[0, 4]), rng.range(0, 100));
+        let is_lost = !keeps_members_behind_queue(nodes, shared, case.0, case.1, case.2);
+        if is_lost {
+            println!("{nodes} nodes, {shared:?}, {case:?}");
+        }
+        is_lost
+    };
+    let lost = (0..100).filter(is_lost).count();
+    assert!(lost <= 8, "{lost} of 100");
 }
 
 /// The victim remembers a long rotation, and so expects the token later than the node that has restarted since.

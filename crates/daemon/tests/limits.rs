@@ -190,6 +190,7 @@ fn floods_of_implausible_frames_are_summarised() {
         ring_seq: u64::MAX,
         proc_list: vec![NodeId(1), NodeId(2)],
         failed_list: Vec::new(),
+        observations: None,
     };
     let socket = UdpSocket::bind((host.address(2), 0)).unwrap();
     let dropped = || {

@@ -156,7 +156,7 @@ impl Manager {
         let watchdog = Watchdog::new(&settings);
         let base = settings.base.unwrap_or_default();
         let stored = base.mark();
-        let lengths = Lengths::new(timing, settings.exact_leases, nodes.names.len());
+        let lengths = Lengths::new(timing, settings.exact_leases);
         let terms = Terms::new(lengths);
         let shared = SharedState {
             base,
@@ -219,7 +219,7 @@ impl Manager {
             hosts,
             votes,
         } = nodes.into();
-        self.terms.lengths = Lengths::new(timing, settings.exact_leases, names.len());
+        self.terms.lengths = Lengths::new(timing, settings.exact_leases);
         self.vouching.reconfigure(votes);
         self.fencing.late = fencing::late(timing);
         self.others.reconfigure(names.keys().copied(), timing);

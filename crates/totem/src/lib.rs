@@ -60,13 +60,12 @@ pub mod group;
 mod id;
 mod lists;
 pub mod quorum;
-mod random;
 pub mod ring;
 #[doc(hidden)]
 pub mod sync;
 mod time;
-mod timers;
 mod timing;
+mod tuning;
 #[doc(hidden)]
 pub mod wire;
 

@@ -1,14 +1,13 @@
 //! Candidates for the next ring.
 
 use alloc::borrow::Cow;
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use crate::NodeId;
 
 /// The join list and the failed list, both ascending. Sorted lists from other nodes are compared directly, others are sorted
 /// first.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lists {
     proc: Vec<NodeId>,
@@ -38,13 +37,14 @@ pub(crate) fn ascending(list: &[NodeId]) -> Cow<'_, [NodeId]> {
     Cow::Owned(sorted)
 }
 
-/// Returns true if all nodes of `a` are in `b`. Both must be ascending.
-pub(crate) fn subset(a: &[NodeId], b: &[NodeId]) -> bool {
-    let mut b = b.iter();
-    a.len() <= b.len() && a.iter().all(|node| b.by_ref().any(|other| other == node))
-}
-
 impl Lists {
+    pub(crate) fn new(proc: &[NodeId], failed: &[NodeId]) -> Self {
+        Self {
+            proc: ascending(proc).into_owned(),
+            failed: ascending(failed).into_owned(),
+        }
+    }
+
     pub(crate) fn reset(&mut self, members: &[NodeId]) {
         self.proc = ascending(members).into_owned();
         self.failed.clear();
@@ -55,12 +55,8 @@ impl Lists {
         self.failed.retain(|node| still_failed.contains(node));
     }
 
-    /// Removes these nodes from the failed list. Returns those that were in it.
-    pub(crate) fn reinstate(&mut self, nodes: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-        let failed = self.failed.iter().copied();
-        let back = failed.filter(|node| nodes.contains(node)).collect();
-        self.failed.retain(|node| !nodes.contains(node));
-        back
+    pub(crate) fn remove_failed(&mut self, node: NodeId) {
+        self.failed.retain(|failed| *failed != node);
     }
 
     pub(crate) fn proc(&self) -> &[NodeId] {
@@ -104,11 +100,6 @@ impl Lists {
         *ascending(proc) == *self.proc && *ascending(failed) == *self.failed
     }
 
-    /// Returns true if these lists contain nothing new.
-    pub(crate) fn cover(&self, proc: &[NodeId], failed: &[NodeId]) -> bool {
-        subset(&ascending(proc), &self.proc) && subset(&ascending(failed), &self.failed)
-    }
-
     /// Returns the lists for a LEAVE, in which `node` is not a candidate and comes last in the failed list.
     pub(crate) fn without(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
         let others = |list: &[NodeId]| {
@@ -140,10 +131,7 @@ mod tests {
                 lists.add_proc(NodeId(u32::try_from(id).expect("small")));
             });
             assert!(lists.equal(&ids(0, length), &[]), "{length}");
-            assert!(lists.cover(&ids(1, length), &[]), "{length}");
             assert!(!lists.equal(&ids(1, length), &[]), "{length}");
-            assert!(!lists.cover(&ids(0, length + 1), &[]), "{length}");
-            assert!(!lists.cover(&ids(0, length), &ids(0, 1)), "{length}");
             // A duplicate does not replace a missing node.
             let twice = [ids(1, length), ids(1, 2)].concat();
             assert!(!lists.equal(&twice, &[]), "{length}");

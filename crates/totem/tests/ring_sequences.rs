@@ -180,6 +180,7 @@ fn join(from: usize, ring_seq: u64) -> Frame {
         ring_seq,
         proc_list: (0..3).map(id).collect(),
         failed_list: Vec::new(),
+        observations: None,
     })
 }
 

@@ -240,16 +240,22 @@ fn floor() -> impl Strategy<Value = Floor> {
 fn hold_cancel() -> impl Strategy<Value = Frame> {
     let extension = (floor(), any::<u32>()).prop_map(|(floor, seq)| match floor.holder.0 % 2 {
         0 => Extension::FloorRequest,
-        _ if seq % 2 == 0 => Extension::Hears(vec![floor.holder; seq as usize % 5]),
+        _ if seq % 4 == 0 => Extension::TokenOverdue,
+        _ if seq % 4 == 1 => Extension::Isolated,
         _ => Extension::FloorGrant(floor, seq),
     });
-    (header(), ring(), proptest::option::of(extension)).prop_map(|(header, ring_id, extension)| {
-        Frame::HoldCancel(HoldCancel {
-            header,
-            ring_id,
-            extension,
+    (
+        header(),
+        ring(),
+        prop_oneof![Just(Extension::None), extension],
+    )
+        .prop_map(|(header, ring_id, extension)| {
+            Frame::HoldCancel(HoldCancel {
+                header,
+                ring_id,
+                extension,
+            })
         })
-    })
 }
 
 fn token() -> impl Strategy<Value = Frame> {
@@ -316,17 +322,34 @@ fn mcast() -> impl Strategy<Value = Frame> {
 }
 
 fn join() -> impl Strategy<Value = Frame> {
-    (header(), node(), any::<u64>(), nodes(), nodes()).prop_map(
-        |(header, system_from, ring_seq, proc_list, failed_list)| {
-            Frame::Join(Join {
-                header,
-                system_from,
-                ring_seq,
-                proc_list,
-                failed_list,
-            })
+    let observations = (any::<(bool, bool, u16)>(), nodes()).prop_map(
+        |((has_majority, was_away, broken_paths), unheard)| ringwright_totem::wire::Observations {
+            has_majority,
+            was_away,
+            broken_paths,
+            unheard,
         },
+    );
+    (
+        header(),
+        node(),
+        any::<u64>(),
+        nodes(),
+        nodes(),
+        proptest::option::of(observations),
     )
+        .prop_map(
+            |(header, system_from, ring_seq, proc_list, failed_list, observations)| {
+                Frame::Join(Join {
+                    header,
+                    system_from,
+                    ring_seq,
+                    proc_list,
+                    failed_list,
+                    observations,
+                })
+            },
+        )
 }
 
 fn commit() -> impl Strategy<Value = Frame> {

@@ -53,6 +53,7 @@ fn join(candidates: usize, failed: usize) -> Bytes {
         ring_seq: 1,
         proc_list: vec![NodeId(1); candidates],
         failed_list: vec![NodeId(1); failed],
+        observations: None,
     }
     .encode()
 }

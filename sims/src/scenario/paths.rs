@@ -69,9 +69,9 @@ fn deaf(draft: &mut Draft) -> Story {
 fn mute(draft: &mut Draft) -> Story {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
     let apart = draft.apart();
-    let (separation, given_up) = if draft.implementation == Implementation::Ringwright {
+    let (separation, given_up, period) = if draft.implementation == Implementation::Ringwright {
         // The answers of master1's host to pings are lost, and master1 learns that the others exclude it.
-        ("at 10.3: 1:{1}- 2,3:{2,3}Q".to_owned(), "1")
+        ("at 10.3: 1:{1}- 2,3:{2,3}Q".to_owned(), "1", "0.66T")
     } else {
         // master1 receives everything, agrees, and waits for a commit token that doesn't come back.
         let separation = format!(
@@ -79,13 +79,13 @@ fn mute(draft: &mut Draft) -> Story {
              during 10..10+{apart}: 1:{{1,2,3}}Q
              at 10+4.2T: 1:{{1}}{alone} 2,3:{{2,3}}Q"
         );
-        (separation, "4.2T")
+        (separation, "4.2T", "1.3T")
     };
     Story {
         script: format!("{START}10s cut 1 > 2,3; 40s heal"),
         expect: format!(
             "{separation}
-             rings 1 during 10+{given_up}..40: every 1.3T
+             rings 1 during 10+{given_up}..40: every {period}
              rings 2 during 10..40: 1
              by 41.2: 1,2,3:{{1,2,3}}Q"
         ),

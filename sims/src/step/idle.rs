@@ -113,6 +113,8 @@ fn is_host_idle(host: &Host) -> bool {
                 // Leases are renewed all the time.
                 && running.node.coordinator().is_none()
                 && phase == PhaseName::Operational
+                // The node's clock would skip the time in which it forgets.
+                && !running.node.engine().ring().remembers_stall()
         }
         None => host.is_off(),
     }

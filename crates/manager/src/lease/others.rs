@@ -99,7 +99,7 @@ impl Others {
             self.node(node);
         }
         self.distrust_earlier_majorities();
-        let limit = Lengths::new(timing, false, 2).limit;
+        let limit = Lengths::new(timing, false).limit;
         self.unknown = self.unknown.max(wait_of(limit));
     }
 
@@ -458,7 +458,7 @@ mod tests {
 
     #[test]
     fn the_first_wait_counts_from_the_start_and_assumes_whole_seconds() {
-        let by_seconds = Lengths::new(&Timing::new(5), false, 2).limit;
+        let by_seconds = Lengths::new(&Timing::new(5), false).limit;
         let free = new(50).free_at(None, &ids(&[1]), SHORT);
         assert_eq!(free, Some(at(50) + wait_of(by_seconds)));
     }

@@ -45,7 +45,7 @@ pub(crate) struct Lengths {
 impl Lengths {
     /// Evidence is dated one token visit before the last, and renewed some time after it arrived. A kernel that isn't `exact`
     /// removes an address up to two seconds early: it counts whole seconds, and may be one late.
-    pub(crate) fn new(timing: &Timing, exact: bool, nodes: usize) -> Self {
+    pub(crate) fn new(timing: &Timing, exact: bool) -> Self {
         let detection = timing.detection();
         let forming = timing.join() * 3 + GRAIN;
         let for_kernel = |lease: Duration| {
@@ -56,9 +56,7 @@ impl Lengths {
             let started = u64::from(lease.subsec_nanos() > 0);
             Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
         };
-        // With two nodes, no third one confirms that the other is gone, so the ring waits twice as long for it.
-        let alone = detection.suspect_timeout * u32::from(nodes == 2);
-        let kept = timing.outage() + alone + forming;
+        let kept = timing.outage() + forming;
         let fast = for_kernel(kept + timing.rest().max(kept / (RENEWALS - 1)));
         let kept = timing.token() + timing.consensus() + forming;
         let patient = |rest| kept + kept / (RENEWALS - 1) + rest;
@@ -103,7 +101,7 @@ mod tests {
 
     #[test]
     fn lengths_follow_the_mode_and_the_delay() {
-        let lengths = Lengths::new(&Timing::new(3), true, 3);
+        let lengths = Lengths::new(&Timing::new(3), true);
         let millis = |is_patient, has_corosync, is_vouched, delay| {
             let conditions = Conditions {
                 is_patient,
@@ -127,8 +125,8 @@ mod tests {
             ..TimingKeys::default()
         };
         let timing = Timing::resolve(&keys, 2).unwrap();
-        let [exact, by_seconds] = [true, false].map(|exact| Lengths::new(&timing, exact, 2));
-        assert!(exact.fast > timing.outage() + timing.detection().suspect_timeout);
+        let [exact, by_seconds] = [true, false].map(|exact| Lengths::new(&timing, exact));
+        assert!(exact.fast > timing.outage() + timing.rest());
         assert!(exact.patient > timing.token() + timing.consensus() + timing.rest());
         assert!(by_seconds.fast >= exact.fast + Duration::from_secs(2));
         assert_eq!(by_seconds.brief, None);

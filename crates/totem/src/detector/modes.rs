@@ -19,6 +19,15 @@ pub(crate) struct Modes {
 }
 
 impl Modes {
+    pub(super) fn new(configured: Timing) -> Self {
+        Self {
+            configured,
+            need: None,
+            stances: Stances::default(),
+            mode: Mode::Fast,
+        }
+    }
+
     /// Returns what this node says about the mode.
     pub(crate) fn stance(&self) -> Stance {
         Stance {

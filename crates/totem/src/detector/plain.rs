@@ -1,91 +1,117 @@
-//! Totem's own failure detection, as corosync has it: a token timeout, and a consensus timeout. Simulations use it to stand in for
-//! corosync.
+//! Totem's own failure detection, as corosync has it: a token timeout, a consensus timeout, and failed lists that only grow.
+//! Simulations use it to stand in for corosync.
 
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
-use core::time::Duration;
 
-use super::{LinkHint, Rules, Verdict, View};
-use crate::event::{GatherReason, PhaseName};
-use crate::timers::Timer;
+use super::observation::{LinkHint, Observation, Rules, Verdict, View};
+use crate::event::GatherReason;
 use crate::wire::Join;
 use crate::{Instant, NodeId};
 
-/// Applies the rules to one observation.
-pub(super) struct Plain<'a, 'b> {
-    /// The nodes whose JOIN has matched this node's lists.
-    pub(super) consensus: &'a mut BTreeSet<NodeId>,
-    pub(super) view: &'a mut View<'b>,
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(crate) struct Plain {
+    /// The nodes whose JOIN has matched this node's lists; empty outside the gather phase.
+    consensus: BTreeSet<NodeId>,
+    /// True if all had agreed at the consensus timeout, so that the representative has got another token timeout.
+    is_extended: bool,
+    /// When the ring was installed; `None` while the next ring is being committed.
+    installed: Option<Instant>,
+    /// When the sockets were last drained.
+    drained: Instant,
 }
 
-impl Rules for Plain<'_, '_> {
-    fn on_hint(
-        &mut self,
-        hint: LinkHint,
-        _: PhaseName,
-        members: &[NodeId],
-    ) -> Option<GatherReason> {
-        let LinkHint::Restarted(node) = hint else {
-            return None;
-        };
-        let is_news = node != self.view.me && members.contains(&node) && self.exclude(node);
-        is_news.then_some(GatherReason::Restarted(node))
-    }
-
-    fn on_timer(&mut self, timer: Timer, phase: PhaseName, _: &[NodeId]) -> Option<GatherReason> {
-        if (timer, phase) != (Timer::Consensus, PhaseName::Gather) {
-            return None;
+impl Plain {
+    fn on_join(&mut self, view: &mut View<'_>, join: &Join) {
+        let from = join.system_from;
+        if !join.is_leave()
+            && !self.consensus.is_empty()
+            && view.lists.equal(&join.proc_list, &join.failed_list)
+        {
+            self.consensus.insert(from);
+            return;
         }
-        if self.has_consensus() {
-            // The representative gets another token timeout.
-            self.on_gather();
-            self.view.start(Timer::TokenLoss, self.view.timing.token);
-            return None;
+        // Right after a ring was installed, a sender may not know of it yet. It repeats its JOIN if that still applies.
+        let is_early = self
+            .installed
+            .is_some_and(|at| view.now < at + view.timing.join);
+        if view.lists.is_failed(from) || (is_early || view.predates_ring(join)) && !join.is_leave()
+        {
+            return;
         }
-        self.view.verdicts.push(Verdict::ConsensusTimeout);
-        let candidates: Vec<_> = self.view.lists.candidates().collect();
-        for node in candidates {
-            if !self.consensus.contains(&node) {
-                self.exclude(node);
-            }
+        if join.failed_list.contains(&view.me) && !view.lists.is_failed(view.me) {
+            exclude(view, [from], GatherReason::Join);
+        } else if view.is_member(from) {
+            exclude(view, join.failed_list.iter().copied(), GatherReason::Join);
         }
-        Some(GatherReason::ConsensusTimeout)
     }
 
-    fn on_failed_list(&mut self, join: &Join, _: Instant) -> bool {
-        if join.failed_list.contains(&self.view.me) {
-            self.exclude(join.system_from);
-            return true;
-        }
-        let mut news = false;
-        if self.view.is_member(join.system_from) {
-            for &node in &join.failed_list {
-                news |= self.exclude(node);
-            }
-        }
-        news
-    }
-
-    fn exclude(&mut self, node: NodeId) -> bool {
-        self.view.lists.add_failed(node)
-    }
-
-    fn on_gather(&mut self) {
-        *self.consensus = BTreeSet::from([self.view.me]);
-    }
-
-    fn on_agreement(&mut self, join: &Join) -> bool {
-        !join.is_leave() && self.consensus.insert(join.system_from)
-    }
-
-    fn has_consensus(&self) -> bool {
-        self.view
+    fn on_consensus_timeout(&mut self, view: &mut View<'_>) {
+        let missing = view
             .lists
             .candidates()
-            .all(|node| self.consensus.contains(&node))
+            .filter(|node| !self.consensus.contains(node));
+        exclude(view, missing, GatherReason::ConsensusTimeout);
+        if self.is_extended {
+            view.decide(Verdict::Gather(GatherReason::ConsensusExpired));
+        } else if self.has_consensus(view) {
+            (self.consensus, self.is_extended) = ([view.me].into(), true);
+            view.decide(Verdict::WakeAt(view.now + view.timing.token));
+        }
+    }
+}
+
+fn exclude(view: &mut View<'_>, nodes: impl IntoIterator<Item = NodeId>, reason: GatherReason) {
+    for node in nodes {
+        if !view.lists.is_failed(node) {
+            view.verdicts
+                .extend([Verdict::Exclude(node), Verdict::Gather(reason)]);
+        }
+    }
+}
+
+impl Rules for Plain {
+    fn observe(&mut self, view: &mut View<'_>, observation: Observation<'_>) {
+        match observation {
+            Observation::JoinMerged(join) => self.on_join(view, join),
+            Observation::Gather => {
+                (self.consensus, self.is_extended) = ([view.me].into(), false);
+                view.decide(Verdict::WakeAt(view.now + view.timing.consensus));
+            }
+            Observation::Commit => (self.consensus, self.installed) = (BTreeSet::new(), None),
+            Observation::Install => self.installed = Some(view.now),
+            Observation::Timeout if !self.consensus.is_empty() => self.on_consensus_timeout(view),
+            Observation::Hint(LinkHint::Restarted(node))
+                if node != view.me && view.lists.is_proc(node) =>
+            {
+                exclude(view, [node], GatherReason::Restarted(node));
+            }
+            _ => {}
+        }
     }
 
-    fn token_timeout(&self) -> Duration {
-        self.view.timing.token
+    fn heeds(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
+        // After a pause, the datagrams in the sockets are as old as this JOIN. The sender will repeat it.
+        let is_outdated = view.pace.last_pause.is_some_and(|(end, length)| {
+            length > view.timing.token / 2
+                && self.drained < end
+                && view.now < end + view.timing.join
+        });
+        if is_outdated && from != view.me && join.is_some() {
+            self.drained = view.now;
+            view.decide(Verdict::Drain);
+            return false;
+        }
+        true
+    }
+
+    fn is_interrupted_by(&self, view: &View<'_>, join: &Join) -> bool {
+        self.installed.is_some() && view.ends_ring(join)
+    }
+
+    fn has_consensus(&self, view: &View<'_>) -> bool {
+        view.lists
+            .candidates()
+            .all(|node| self.consensus.contains(&node))
     }
 }

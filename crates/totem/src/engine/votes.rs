@@ -58,7 +58,6 @@ impl Engine {
                     members,
                     ring,
                 } => {
-                    self.ring.set_quorate(quorate);
                     self.event(Event::Quorum {
                         quorate,
                         members,

@@ -8,10 +8,10 @@ use bytes::Bytes;
 use super::context::Context;
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
+use super::timers::Timer;
 use super::{Output, Phase};
-use crate::detector::Forming;
+use crate::detector::Observation;
 use crate::event::{Event, GatherReason};
-use crate::timers::Timer;
 use crate::wire::{self, CommitEntry, Join};
 use crate::{Instant, NodeId};
 
@@ -58,7 +58,6 @@ impl Hop {
 pub(super) struct Commit {
     members: Vec<NodeId>,
     hop: Hop,
-    began: Instant,
 }
 
 impl Commit {
@@ -75,15 +74,10 @@ impl Commit {
         fill_entry(cx, &mut token);
         cx.stats.commit_entered += 1;
         cx.event(Event::Commit(token.ring_id));
-        for timer in [
-            Timer::Join,
-            Timer::DelayedJoin,
-            Timer::Consensus,
-            Timer::Suspicion,
-            Timer::Reinstate,
-        ] {
-            cx.timers.cancel(timer);
+        if !cx.timing.repeats_join_in_commit {
+            cx.stop_joining();
         }
+        cx.observe(Observation::Commit);
         cx.ring_id = token.ring_id;
         cx.ring_seq_high = cx.ring_seq_high.max(token.ring_id.seq);
         if cx.reservation.is_none() {
@@ -92,11 +86,7 @@ impl Commit {
         let mut hop = Hop::to(members[token.memb_index % members.len()]);
         hop.send_commit(cx, &mut token);
         cx.await_token(Duration::ZERO);
-        Some(Phase::Commit(Self {
-            members,
-            hop,
-            began: cx.now,
-        }))
+        Some(Phase::Commit(Self { members, hop }))
     }
 
     /// Handles the commit token returning with all entries, which completes the membership.
@@ -113,29 +103,19 @@ impl Commit {
         Some(Phase::Recovery(Recovery::enter(cx, token, hop)))
     }
 
-    /// Handles a JOIN while the ring is being formed. A sender that has filled in the token is gathering again. Any other will
-    /// block the token if it knows more nodes than we do or has declared another member failed. corosync ignores the latter
-    /// senders and waits for the token timeout, as does a node without `detect_suspect_timeout`.
-    pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        let gathers_again = concerns(cx, &self.members, join);
-        let ring = Forming {
-            members: &self.members,
-            began: self.began,
-            successor: (!gathers_again).then_some(self.hop.target),
-        };
-        let (accuses, refuses) = cx.detect(|rules| rules.blocks_commit(&ring, join));
-        let news = (gathers_again || refuses) && gather::learn(cx, join, cx.now);
-        let blocks = cx.detect(|rules| rules.abandons_commit(&ring, join, accuses));
-        (gathers_again || news || blocks)
-            .then(|| Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit)))
+    /// Handles a JOIN while the ring is being formed. A sender that has filled in the token is gathering again, and any other sender
+    /// may be going to drop it.
+    pub(super) fn on_join(&self, cx: &mut Context, join: &Join) -> Option<Phase> {
+        let is_over = concerns(cx, &self.members, join)
+            || cx.ask(|rules, view| rules.is_interrupted_by(view, join));
+        is_over.then(|| {
+            gather::learn(cx, join);
+            Phase::Gather(Gather::enter(cx, GatherReason::JoinInCommit))
+        })
     }
 
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
         self.hop.retransmit(cx);
-    }
-
-    pub(super) fn members(&self) -> &[NodeId] {
-        &self.members
     }
 }
 

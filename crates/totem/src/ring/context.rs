@@ -6,20 +6,21 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::evidence::Evidence;
+use super::random::Random;
 use super::seq::Seq;
 use super::sequence::reservation::Reservation;
 use super::sequence::{Claims, LEAP_MAX, RING_SEQ_MAX, usable};
+use super::timers::{Timer, Timers};
 use super::window::{Insert, Stored, Window};
-use super::{Output, RingConfig, Source, Stats, Target, Visits};
-use crate::detector::{Detector, Rules, Scale, Verdict, View};
-use crate::event::Event;
+use super::{Output, RingConfig, Source, Stats, Target};
+use crate::detector::{Deadlines, Detector, Observation, Rules, Verdict, View};
+use crate::event::{Event, GatherReason};
 use crate::lists::{self, Lists};
-use crate::random::Random;
-use crate::timers::{Timer, Timers};
 use crate::timing::Timing;
-use crate::timing::mode::{DEAF, Mode, Stance};
+use crate::timing::mode::Mode;
 use crate::wire::{
-    Arena, Commit, Extension, HEADER_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast, Token,
+    Arena, Extension, HEADER_LEN, Header, HoldCancel, Join, MCAST_HEADER_LEN, Mcast, Token,
 };
 use crate::{Instant, NodeId, RingId};
 
@@ -39,8 +40,18 @@ pub(super) struct Installed {
 
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
+pub(super) struct Joins {
+    /// When this node last sent a JOIN to all nodes.
+    pub(super) last_to_all: Instant,
+    /// The ring sequence when the gather phase began. A higher one in a JOIN would tell the other nodes that this node has given up
+    /// the commit token.
+    pub(super) ring_seq: u64,
+}
+
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Context {
+    /// This node.
     pub(super) me: NodeId,
     /// The nodelist, ascending.
     pub(super) nodes: Vec<NodeId>,
@@ -49,6 +60,7 @@ pub(super) struct Context {
     former: Vec<NodeId>,
     /// The timers as they apply in the present mode.
     pub(super) timing: Timing,
+    /// The failure detector, with all that is known about the other nodes.
     pub(super) detector: Detector,
     /// `None` if each ring sequence is stored when it is needed.
     pub(super) reservation: Option<Reservation>,
@@ -74,24 +86,17 @@ pub(super) struct Context {
     pub(super) loopback: VecDeque<Bytes>,
     /// True while a regular configuration is pending in the outputs.
     pub(super) installation_pending: bool,
-    /// The last token visits, on any ring.
-    pub(super) visits: Option<Visits>,
-    /// A time, and the last message of the installed ring delivered by then; see [`Visits::spread`].
-    spreading: Option<(Instant, Seq)>,
-    /// When this node last sent a JOIN to all, and its last JOIN to anybody.
-    pub(super) last_join: Instant,
-    pub(super) join_sent: Bytes,
+    /// What the token's visits have shown.
+    pub(super) evidence: Evidence,
+    /// What this node's next JOIN depends on, besides the lists.
+    pub(super) joins: Joins,
     /// Bytes of the messages that were sent and received since the last visit of a token.
     pub(super) carried: usize,
     /// Number of messages multicast since startup.
     sent: i32,
-    /// Last expiry of the pause timer, and whether it was too late.
-    running: Instant,
-    paused: bool,
-    /// True if JOINs were discarded after a pause since a token last came from another node.
-    has_drained: bool,
-    /// When late decisions about other nodes were postponed, until the next decisions.
-    postponed: Option<Instant>,
+    /// The longest delay behind messages that the members' leases have followed so far.
+    pub(super) queueing_max: Option<Duration>,
+    /// The source of the delays that `send_join` asks for, and of a new ring sequence.
     pub(super) random: Random,
 }
 
@@ -128,16 +133,14 @@ impl Context {
             arena: Arena::default(),
             loopback: VecDeque::new(),
             installation_pending: false,
-            visits: None,
-            spreading: None,
-            last_join: now,
-            join_sent: Bytes::new(),
+            evidence: Evidence::default(),
+            joins: Joins {
+                last_to_all: now,
+                ring_seq: ring_id.seq,
+            },
             carried: 0,
             sent: 0,
-            running: now,
-            paused: false,
-            has_drained: false,
-            postponed: None,
+            queueing_max: None,
             random: Random(seed),
         };
         if config.reserves {
@@ -148,36 +151,14 @@ impl Context {
             // Any other mode was reported as a change.
             cx.report_mode();
         }
-        cx.timers.set(Timer::Pause, now + cx.pause_period());
         cx
     }
 
     /// Records an accepted token of the ring that is installed or being formed.
     pub(super) fn note_visit(&mut self) {
-        self.detect(|rules| rules.on_token_accepted());
-        self.has_drained &= self.lists.proc().len() == 1;
         let Self { lists, claims, .. } = self;
         claims.drop_members(|node| lists.is_candidate(node));
-        let same = self.visits.filter(|last| last.ring_id == self.ring_id);
-        self.visits = Some(Visits {
-            ring_id: self.ring_id,
-            accepted: self.now,
-            previous: same.map(|last| last.accepted),
-            spread: same.and_then(|last| last.spread),
-        });
-        if same.is_none() {
-            self.spreading = None;
-        }
-    }
-
-    /// Records that all members of the installed ring have the messages up to `safe`.
-    pub(super) fn note_spread(&mut self, safe: Seq) {
-        let spread = self.spreading.take_if(|(_, last)| !last.follows(safe));
-        if let (Some(visits), Some((at, _))) = (&mut self.visits, spread) {
-            visits.spread = Some(at);
-        }
-        self.spreading
-            .get_or_insert((self.now, self.installed.delivered));
+        self.evidence.note_visit(self.now, self.ring_id);
     }
 
     pub(super) fn output(&mut self, output: Output) {
@@ -192,47 +173,9 @@ impl Context {
         self.timers.set(timer, self.now + after);
     }
 
-    /// Records that the token was declared lost.
-    pub(super) fn lose_token(&mut self) {
-        if let Some(visits) = self.visits {
-            self.detector
-                .pace
-                .lose(visits.accepted, self.installed.ring_id);
-        }
-    }
-
-    /// Records a newly formed ring: nodes that return may have been declared failed too early.
-    pub(super) fn note_return(&mut self, token: &Commit) {
-        let Installed {
-            ring_id, members, ..
-        } = &self.installed;
-        let own = (*ring_id, members.len());
-        let rings = token.members.iter().map(|(_, entry)| entry.ring_id);
-        self.detector
-            .pace
-            .form(self.now, self.timing.token, own, rings);
-    }
-
-    /// Records how long this process was paused. It should run at least once every `pause_period`.
-    fn note_pause(&mut self) {
-        let late = self.now.since(self.running);
-        let late = late.saturating_sub(self.pause_period());
-        if late <= self.timing.token {
-            self.detector.pace.note(self.now, late);
-            self.detector.pace.note_lateness(self.now, late);
-        }
-        self.running = self.now;
-    }
-
     /// Returns true if a node is on the installed ring.
     pub(super) fn is_member(&self, node: NodeId) -> bool {
         self.installed.members.binary_search(&node).is_ok()
-    }
-
-    /// Returns true if a member sent this JOIN before the ring that we share. It was delayed, usually while a neighbour's address was
-    /// resolved.
-    pub(super) fn predates_ring(&self, join: &Join) -> bool {
-        self.is_member(join.system_from) && join.ring_seq < self.installed.ring_id.seq
     }
 
     /// Returns true if the ring sequence of a JOIN is plausible for its sender.
@@ -282,9 +225,7 @@ impl Context {
         if before.0 == self.detector.modes.mode && before.1 != self.timing.pause_survived() {
             self.report_mode();
         }
-        // With a shorter period, the time since the last expiry might look like a pause.
-        self.running = self.now;
-        self.start(Timer::Pause, self.pause_period());
+        self.observe(Observation::Nodelist);
     }
 
     pub(super) fn drop_unlisted(&mut self, node: NodeId) {
@@ -347,30 +288,21 @@ impl Context {
     ) {
         self.stats.memb_join_tx += 1;
         if to == Target::All {
-            self.last_join = self.now;
+            self.joins.last_to_all = self.now;
         }
-        let mut join = Join {
+        let join = Join {
             header: Header {
                 // corosync sends 0 here, and ignores what it receives.
                 encapsulated: self.detector.modes.stance().encode(),
                 ..Header::new(header_node)
             },
             system_from: self.me,
-            ring_seq: self.ring_id.seq,
+            ring_seq: self.joins.ring_seq,
             proc_list: proc.to_vec(),
             failed_list: failed.to_vec(),
+            observations: self.ask(|rules, view| rules.observations(view)),
         };
-        let is_leave = join.is_leave();
-        let flags =
-            self.detect(|rules| rules.join_flags(to == Target::All, is_leave, !failed.is_empty()));
-        join.header.encapsulated |= flags & !DEAF;
-        self.join_sent = join.encode();
-        if flags & DEAF == 0 {
-            self.send(to, self.join_sent.clone());
-        } else {
-            join.header.encapsulated |= DEAF;
-            self.send(to, join.encode());
-        }
+        self.send(to, join.encode());
     }
 
     pub(super) fn send_current_join(&mut self, to: Target) {
@@ -458,119 +390,80 @@ impl Context {
         }
     }
 
-    fn pause_period(&self) -> Duration {
-        self.timing.loss(Duration::ZERO) / 5
-    }
-
-    /// Returns the pause after which this node may have been declared failed, so that datagrams in its sockets are outdated.
-    fn pause_limit(&self) -> Duration {
-        self.timing.loss(Duration::ZERO) / 2
-    }
-
-    /// Records that this node is running at `now`. Handles a pause timer that is due soon, to avoid a separate wakeup.
+    /// Records that this node is running at `now`, and how late it is for its timers.
     pub(super) fn on_wakeup(&mut self, now: Instant) {
+        // An earlier input may have found the same timer overdue.
+        let lateness = self
+            .timers
+            .next()
+            .map_or(Duration::ZERO, |due| now.since(due.max(self.now)));
         self.now = now;
-        let soon = now + self.pause_period() / 2;
-        if self.timers.at(Timer::Pause).is_some_and(|at| at <= soon) {
-            self.on_pause_timer();
+        if !lateness.is_zero() {
+            self.detector
+                .pace
+                .note_lateness(now, lateness, &self.timing);
+        }
+        if lateness > self.timing.loss(Duration::ZERO) / 2 {
+            self.event(Event::Paused);
         }
     }
 
-    /// Records how late the timers that are due at `now` are handled.
-    pub(super) fn note_lateness(&mut self, now: Instant) {
-        if let Some(due) = self.timers.next() {
-            let lateness = now.since(due).min(self.timing.token);
-            self.detector.pace.note_lateness(now, lateness);
-        }
+    /// Passes an observation to the detector. Returns the reason if a gather phase has to begin.
+    pub(super) fn observe(&mut self, observation: Observation<'_>) -> Option<GatherReason> {
+        self.consult(|rules, view| rules.observe(view, observation))
+            .1
     }
 
-    /// After a late wakeup, answers of other nodes are still in the sockets: postpones declaring nodes failed until they are read. Does so
-    /// only once, so that a process that is always late decides, too.
-    pub(super) fn postpone_late_decisions(&mut self) {
-        let late = |at: Instant| at + self.timing.join / 2 <= self.now;
-        let decisions = [Timer::Suspicion, Timer::Consensus, Timer::Reinstate];
-        let is_late = decisions
-            .iter()
-            .any(|&timer| self.timers.at(timer).is_some_and(late));
-        let again = self.postponed.take().is_some();
-        if !is_late || again {
-            return;
-        }
-        self.postponed = Some(self.now);
-        for timer in decisions {
-            if self.timers.at(timer).is_some_and(|at| at <= self.now) {
-                self.start(timer, self.timing.join / 2);
-            }
-        }
+    /// Asks the detector a question.
+    pub(super) fn ask<R>(
+        &mut self,
+        question: impl FnOnce(&mut dyn Rules, &mut View<'_>) -> R,
+    ) -> R {
+        self.consult(question).0
     }
 
-    pub(super) fn on_pause_timer(&mut self) {
-        self.paused = self.now.since(self.running) > self.pause_limit();
-        self.note_pause();
-        self.start(Timer::Pause, self.pause_period());
-        let was_paused = self.paused;
-        self.detect(|rules| rules.on_pause_check(was_paused));
-    }
-
-    /// Returns true if this process was paused for more than half the token loss timeout and has not caught up since. Resets the
-    /// flag. Does so only once until the next token, so that a process that is always late forms one, too.
-    pub(super) fn was_paused(&mut self) -> bool {
-        let paused = self.paused || self.now.since(self.running) > self.pause_limit();
-        if paused {
-            self.paused = false;
-            self.note_pause();
-        }
-        paused && !core::mem::replace(&mut self.has_drained, true)
-    }
-
-    /// Passes observations or a question to the detector, and carries out its verdicts.
-    pub(super) fn detect<R>(&mut self, observe: impl FnOnce(&mut dyn Rules) -> R) -> R {
+    /// Calls the detector with a view of the ring, and carries out its verdicts. Only the phases can begin a gather phase, so that
+    /// verdict is returned.
+    fn consult<R>(
+        &mut self,
+        call: impl FnOnce(&mut dyn Rules, &mut View<'_>) -> R,
+    ) -> (R, Option<GatherReason>) {
         let mut view = View {
             now: self.now,
             me: self.me,
             nodes: &self.nodes,
-            installed: self.installed.ring_id,
             members: &self.installed.members,
-            is_native: self.installed.is_native,
-            ring_seq: self.ring_id.seq,
-            last_visit: self.visits.map(|it| it.accepted),
-            failed_to_receive: self.failed_to_receive,
-            is_disk_stuck: self.is_disk_stuck(self.timing.consensus),
+            installed_seq: self.installed.ring_id.seq,
+            lists: &self.lists,
+            last_visit: self.evidence.visits.map(|it| it.accepted),
+            token_due: self.timers.at(Timer::TokenLoss),
             timing: &self.timing,
             modes: &self.detector.modes,
             pace: &mut self.detector.pace,
-            ignore_failures_until: &mut self.detector.ignore_failures_until,
-            lists: &mut self.lists,
-            timers: &mut self.timers,
-            random: &mut self.random,
-            verdicts: Vec::new(),
+            verdicts: core::mem::take(&mut self.detector.verdicts),
         };
-        let result = self.detector.peers.apply(&mut view, observe);
-        for verdict in view.verdicts {
+        let result = call(self.detector.kind.rules(), &mut view);
+        let (mut verdicts, mut gather) = (view.verdicts, None);
+        for verdict in verdicts.drain(..) {
             match verdict {
                 Verdict::Ping(node) => self.output(Output::Ping(node)),
-                Verdict::Probe(to, meaning) => self.send_hold_cancel(to, meaning),
-                Verdict::SendJoin => self.send_join_spaced(),
-                Verdict::RepeatJoin(to) => self.repeat_last_join(to),
-                Verdict::ConsensusTimeout => self.stats.consensus_timeouts += 1,
-                Verdict::Event(event) => self.event(event),
+                Verdict::Tell(node, meaning) => self.send_hold_cancel(Target::Node(node), meaning),
+                Verdict::Exclude(node) => _ = self.lists.add_failed(node),
+                Verdict::Readmit(node) => self.lists.remove_failed(node),
+                Verdict::Gather(reason) => gather = gather.or(Some(reason)),
+                Verdict::WakeAt(at) => self.timers.set(Timer::Detector, at),
+                Verdict::Drain => self.output(Output::Drain),
+                Verdict::Report(event) => self.event(event),
             }
         }
-        result
-    }
-
-    /// Sends the last JOIN again. A new one would tell from its ring sequence that this node has given up the commit token.
-    fn repeat_last_join(&mut self, to: NodeId) {
-        if !self.is_disk_stuck(self.timing.consensus) && !self.join_sent.is_empty() {
-            self.stats.memb_join_tx += 1;
-            self.unicast(to, self.join_sent.clone());
-        }
+        self.detector.verdicts = verdicts;
+        (result, gather)
     }
 
     /// Sends a frame to all other nodes that makes other rings merge with this one. A lone node that has received nothing for
     /// `token` sends a hold cancel instead, which disturbs no ring. Another such node that hears it announces itself again.
     pub(super) fn publish(&mut self, mut bytes: Bytes) {
-        if !self.detect(|rules| rules.may_announce()) {
+        if !self.ask(|rules, view| rules.may_announce(view)) {
             let call = HoldCancel {
                 header: Header::new(self.me),
                 ring_id: self.ring_id,
@@ -584,21 +477,16 @@ impl Context {
         });
     }
 
-    pub(super) fn scale(&self) -> Scale {
-        self.detector.scale(self.lists.proc().len(), self.now)
+    pub(super) fn deadlines(&self) -> Deadlines<'_> {
+        self.detector
+            .pace
+            .deadlines(self.now, &self.timing, self.lists.proc().len())
     }
 
     /// Starts the timeout for a token, which may `rest` on its way.
     pub(super) fn await_token(&mut self, rest: Duration) {
-        let timeout = self.detect(|rules| rules.token_timeout()) + rest;
+        let timeout = self.deadlines().token() + rest;
         self.start(Timer::TokenLoss, timeout.min(self.timing.token));
-    }
-
-    /// Records what a node says about the mode.
-    pub(super) fn note_stance(&mut self, node: NodeId, stance: Stance) {
-        if self.detector.modes.stances.set(node, stance) {
-            self.review_mode();
-        }
     }
 
     /// Determines the mode from the members and the candidates for the next ring.
@@ -610,10 +498,7 @@ impl Context {
         self.timing = self.detector.modes.configured.in_mode(mode);
         if mode.is_patient() && !before.is_patient() {
             // Deadlines that were set early move to corosync's.
-            self.detect(|rules| rules.on_patience());
-            for timer in [Timer::Suspicion, Timer::Call, Timer::Ping] {
-                self.timers.cancel(timer);
-            }
+            self.observe(Observation::Patience);
             if self.timers.is_set(Timer::TokenLoss) {
                 self.start(Timer::TokenLoss, self.timing.token);
             }

@@ -2,7 +2,42 @@
 
 use core::time::Duration;
 
+use super::seq::Seq;
 use crate::{Instant, RingId};
+
+/// Keeps the [`Visits`] up to date.
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Evidence {
+    /// The last token visits, on any ring.
+    pub(super) visits: Option<Visits>,
+    /// A time, and the last message of the installed ring delivered by then; see [`Visits::spread`].
+    spreading: Option<(Instant, Seq)>,
+}
+
+impl Evidence {
+    pub(super) fn note_visit(&mut self, now: Instant, ring_id: RingId) {
+        let same = self.visits.filter(|last| last.ring_id == ring_id);
+        self.visits = Some(Visits {
+            ring_id,
+            accepted: now,
+            previous: same.map(|last| last.accepted),
+            spread: same.and_then(|last| last.spread),
+        });
+        if same.is_none() {
+            self.spreading = None;
+        }
+    }
+
+    /// Records that all members have the messages up to `safe`, and that this node has `delivered` those up to another.
+    pub(super) fn note_spread(&mut self, now: Instant, safe: Seq, delivered: Seq) {
+        let spread = self.spreading.take_if(|(_, last)| !last.follows(safe));
+        if let (Some(visits), Some((at, _))) = (&mut self.visits, spread) {
+            visits.spread = Some(at);
+        }
+        self.spreading.get_or_insert((now, delivered));
+    }
+}
 
 /// The token's last two visits to this node on one ring.
 ///

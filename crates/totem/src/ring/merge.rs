@@ -41,13 +41,11 @@ impl Ring {
         operational: GatherReason,
         gathering: GatherReason,
     ) {
-        let phase = self.phase();
-        if self.cx.detect(|rules| rules.must_wait(from, phase, true))
+        if !self.cx.ask(|rules, view| rules.heeds(view, from, None))
             || self.waits_for_disk(from, seq)
         {
             return;
         }
-        self.cx.detect(|rules| rules.on_merge_attempt(from));
         match &mut self.phase {
             Phase::Operational(phase) => {
                 if phase.puts_off(&self.cx, from) {
@@ -62,18 +60,5 @@ impl Ring {
             }
             _ => {}
         }
-    }
-
-    /// Records the verdict on the installed ring. One with quorum is never given up for a larger one.
-    pub(crate) fn set_quorate(&mut self, is_quorate: bool) {
-        self.cx.detect(|rules| rules.on_quorum(is_quorate));
-    }
-
-    /// Handles a stranded node's report of the nodes that it hears.
-    pub(super) fn on_report(&mut self, from: NodeId, heard: &[NodeId]) {
-        if !self.cx.is_listed(from) {
-            return self.cx.drop_unlisted(from);
-        }
-        self.cx.detect(|rules| rules.on_report(from, heard));
     }
 }

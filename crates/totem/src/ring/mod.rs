@@ -20,9 +20,9 @@ mod context;
 mod evidence;
 mod flow;
 mod gather;
-mod hints;
 mod merge;
 mod operational;
+mod random;
 mod recovery;
 #[doc(hidden)]
 pub mod seq;
@@ -30,6 +30,7 @@ mod sequence;
 mod spacing;
 mod stats;
 mod storage;
+mod timers;
 mod window;
 
 #[doc(hidden)]
@@ -43,17 +44,14 @@ pub mod timing {
     pub use crate::timing::{Detection, Timing, TimingError, TimingKeys, TimingRule};
 }
 
-use alloc::vec::Vec;
-
 use bytes::Bytes;
 
+use crate::detector::Observation;
 pub use crate::detector::{LinkHint, Target};
 pub use crate::event::{Configuration, Event, GatherReason, PhaseName};
-use crate::timers::Timer;
 pub(crate) use crate::timing::mode::Stance;
 pub use crate::timing::mode::{Cause, FailureDetection, Mode};
-use crate::timing::mode::{DEAF, HEARS_FEW};
-use crate::wire::{Extension, Frame, HoldCancel, Join, Mcast, Writer};
+use crate::wire::{Frame, HoldCancel, Join, Mcast, Writer};
 use crate::{Instant, NodeId, RingId};
 use commit::Commit;
 pub use config::RingConfig;
@@ -65,6 +63,7 @@ use recovery::Recovery;
 pub use sequence::RING_SEQ_MAX;
 pub(crate) use sequence::usable;
 pub use stats::{Average, Stats};
+use timers::Timer;
 use timing::Timing;
 
 /// Maximum number of loopback datagrams processed per input; the rest wait for a timeout that is due immediately.
@@ -155,7 +154,7 @@ impl Ring {
                     .drop_implausible("sender: another node uses this node's id");
             }
             Ok(frame) => {
-                self.cx.detector.on_frame(now);
+                self.cx.detector.kind.rules().on_frame(now);
                 self.on_frame(frame, datagram, source);
             }
             Err(error) => {
@@ -168,9 +167,7 @@ impl Ring {
 
     /// Handles all timers due at `now`. Early or repeated calls do nothing.
     pub fn handle_timeout(&mut self, now: Instant, source: &mut dyn Source) {
-        self.cx.note_lateness(now);
         self.cx.on_wakeup(now);
-        self.cx.postpone_late_decisions();
         while let Some(timer) = self.cx.timers.expire(now) {
             self.on_timer(timer, source);
         }
@@ -200,9 +197,49 @@ impl Ring {
     pub fn reconfigure(&mut self, now: Instant, nodes: &[NodeId], timing: &Timing) {
         self.cx.on_wakeup(now);
         self.cx.reconfigure(nodes, timing);
-        let members = self.ring_members().into_iter();
-        let gone: Vec<_> = members.filter(|&node| !self.cx.is_listed(node)).collect();
-        self.cx.detect(|rules| rules.on_nodelist(&gone));
+        let cx = &mut self.cx;
+        let has_lost_member = cx.lists.candidates().any(|node| !cx.is_listed(node));
+        if let (true, Some(due), Some(wait)) = (
+            has_lost_member,
+            cx.timers.at(Timer::TokenLoss),
+            cx.timing.suspect_timeout(),
+        ) {
+            cx.timers.set(Timer::TokenLoss, due.min(now + wait));
+        }
+    }
+
+    /// Processes a hint about the path to other nodes. In a fast ring it may start a gather phase and shortens the wait for
+    /// suspected nodes, but excludes none.
+    pub fn handle_link_hint(&mut self, now: Instant, hint: LinkHint, source: &mut dyn Source) {
+        self.cx.on_wakeup(now);
+        self.observe(Observation::Hint(hint));
+        self.process_loopback(source);
+    }
+
+    /// Returns how silence is judged now.
+    #[must_use]
+    pub fn mode(&self) -> Mode {
+        self.cx.detector.modes.mode
+    }
+
+    /// Returns what this node says about the mode.
+    pub(crate) fn stance(&self) -> Stance {
+        self.cx.detector.modes.stance()
+    }
+
+    /// Sets what runs on this node that needs patience.
+    pub(crate) fn set_need(&mut self, now: Instant, need: Option<Cause>) {
+        self.cx.on_wakeup(now);
+        self.cx.detector.modes.need = need;
+        self.cx.review_mode();
+    }
+
+    /// Records what a member says about the mode.
+    pub(crate) fn note_stance(&mut self, node: NodeId, stance: Stance) {
+        let is_other = node != self.cx.me && self.cx.is_known(node);
+        if is_other && self.cx.detector.modes.stances.set(node, stance) {
+            self.cx.review_mode();
+        }
     }
 
     /// Signals that `source` has something to send, and requests the floor, or the token if it is idle.
@@ -224,6 +261,7 @@ impl Ring {
         let Context { lists, me, .. } = &self.cx;
         let me = *me;
         let (proc, failed) = lists.without(me);
+        self.cx.joins.ring_seq = self.cx.ring_id.seq;
         self.cx.send_join(Target::All, NodeId(0), &proc, &failed);
     }
 
@@ -271,7 +309,7 @@ impl Ring {
     /// Returns the token's last visits, or `None` before the first.
     #[must_use]
     pub fn visits(&self) -> Option<Visits> {
-        self.cx.visits
+        self.cx.evidence.visits
     }
 
     /// Returns what decides how long this ring may be without its token.
@@ -282,12 +320,12 @@ impl Ring {
         Conditions {
             is_patient: cx.detector.modes.mode.is_patient(),
             has_corosync: members.any(|&node| cx.detector.modes.stances.is_corosync(node)),
-            delay: cx.detector.pace.usual_delay(cx.now),
+            delay: cx.detector.pace.delay(cx.now),
         }
     }
 
     pub(crate) fn limit_queueing(&mut self, max: Option<core::time::Duration>) {
-        self.cx.detector.pace.queueing_max = max;
+        self.cx.queueing_max = max;
     }
 
     /// Returns true if this node has declared a node failed since it installed its ring.
@@ -320,6 +358,14 @@ impl Ring {
             return false;
         };
         ring.circulation.is_settled(&self.cx)
+    }
+
+    /// Returns true if a past stall or pause still lengthens a deadline. The node forgets it within ten minutes.
+    #[must_use]
+    pub fn remembers_stall(&self) -> bool {
+        self.cx
+            .detector
+            .remembers_stall(self.cx.now, &self.cx.timing)
     }
 
     /// Returns the timers and constants that apply in the present mode.
@@ -401,7 +447,7 @@ impl Ring {
             Frame::Mcast(mcast) => {
                 stats.mcast_rx += 1;
                 if mcast.ring_id == self.cx.ring_id {
-                    self.cx.detect(|rules| rules.on_message());
+                    self.observe(Observation::Message);
                 }
                 self.on_mcast(&mcast, datagram);
             }
@@ -439,13 +485,9 @@ impl Ring {
         }
     }
 
-    /// Returns the nodes that are in a ring with this node or about to form one.
-    fn ring_members(&self) -> Vec<NodeId> {
-        match &self.phase {
-            Phase::Gather(_) => self.cx.lists.candidates().collect(),
-            Phase::Commit(phase) => phase.members().to_vec(),
-            Phase::Recovery(phase) => phase.members.clone(),
-            Phase::Operational(_) => self.cx.installed.members.clone(),
+    fn observe(&mut self, observation: Observation<'_>) {
+        if let Some(reason) = self.cx.observe(observation) {
+            self.gather(reason);
         }
     }
 
@@ -482,14 +524,8 @@ impl Ring {
     }
 
     fn on_hold_cancel(&mut self, cancel: &HoldCancel) {
-        let (from, phase) = (cancel.header.node, self.phase());
-        if let Extension::Hears(heard) = &cancel.extension {
-            return self.on_report(from, heard);
-        }
-        let is_foreign = cancel.ring_id != self.cx.ring_id;
-        self.cx
-            .detect(|rules| rules.on_hold_cancel(from, phase, is_foreign));
-        if is_foreign {
+        self.observe(Observation::HoldCancel(cancel));
+        if cancel.ring_id != self.cx.ring_id {
             return;
         }
         match &mut self.phase {
@@ -512,60 +548,34 @@ impl Ring {
         if !self.cx.is_plausible(join) {
             return self.cx.drop_implausible("ring sequence of a join");
         }
-        if from != self.cx.me && self.cx.was_paused() {
-            // Datagrams pending in the sockets are as old as this JOIN; the sender will repeat it.
-            self.cx.output(Output::Drain);
-            self.cx.event(Event::Paused);
-            return;
-        }
         self.cx.ring_seq_high = self.cx.ring_seq_high.max(join.ring_seq);
-        let phase = self.phase();
-        let must_wait = self
+        let is_heeded = self
             .cx
-            .detect(|rules| rules.must_wait(from, phase, !join.is_leave()));
-        if must_wait || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
+            .ask(|rules, view| rules.heeds(view, from, Some(join)));
+        if !is_heeded || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }
         self.cx.reserve(self.cx.ring_seq_high + 4);
-        let (overdue, has_waited) = self.cx.detect(|rules| rules.token_lateness());
-        let overdue = overdue && phase != PhaseName::Gather;
-        let has_waited = has_waited && matches!(phase, PhaseName::Commit | PhaseName::Recovery);
-        if from != self.cx.me {
-            let stance = join.header.encapsulated & !(DEAF | HEARS_FEW);
-            self.cx.note_stance(from, Stance::decode(stance));
-        }
-        self.cx.detect(|rules| rules.on_join(join));
+        self.note_stance(from, Stance::decode(join.header.encapsulated));
+        self.observe(Observation::Join(join));
+        self.cx.answer_if_missed(join);
         let next = match &mut self.phase {
-            Phase::Gather(phase) => phase.on_join(&mut self.cx, join),
+            Phase::Gather(_) => Gather::on_join(&mut self.cx, join),
             Phase::Operational(phase) => phase.on_join(&mut self.cx, join),
             Phase::Commit(phase) => phase.on_join(&mut self.cx, join),
             Phase::Recovery(phase) => phase.on_join(&mut self.cx, join),
         };
-        let gathers = matches!(next, Some(Phase::Gather(_)));
         self.enter(next);
-        if has_waited && gathers {
-            // Only the first member notices that the token took too long. The others would learn it one attempt after the other.
-            self.cx.detect(|rules| rules.on_attempt_failed());
-        }
-        if overdue && gathers {
-            // This node was about to declare the token lost itself.
-            self.cx.detect(|rules| rules.on_overdue_join(join));
-        }
     }
 
     fn on_timer(&mut self, timer: Timer, source: &mut dyn Source) {
         match timer {
-            Timer::Pause => self.cx.on_pause_timer(),
             Timer::DelayedJoin => self.cx.send_current_join(Target::All),
             Timer::Join => {
-                let is_gathering = matches!(self.phase, Phase::Gather(_));
-                let has_consensus = is_gathering && self.cx.detect(|rules| rules.has_consensus());
+                let has_consensus = self.cx.ask(|rules, view| rules.has_consensus(view));
                 self.cx.repeat_join(has_consensus);
-                self.on_detector_timer(timer);
             }
-            Timer::Ping | Timer::Call | Timer::Consensus | Timer::Suspicion | Timer::Reinstate => {
-                self.on_detector_timer(timer);
-            }
+            Timer::Detector => self.observe(Observation::Timeout),
             Timer::TokenLoss | Timer::Heartbeat => self.on_token_loss(),
             Timer::TokenRetransmit => match &mut self.phase {
                 Phase::Commit(phase) => phase.retransmit(&mut self.cx),
@@ -587,41 +597,21 @@ impl Ring {
         }
     }
 
-    fn on_detector_timer(&mut self, timer: Timer) {
-        let (phase, members) = (self.phase(), self.ring_members());
-        if let Some(reason) = self
-            .cx
-            .detect(|rules| rules.on_timer(timer, phase, &members))
-        {
-            self.gather(reason);
-        }
-    }
-
     fn on_token_loss(&mut self) {
-        let (phase, members) = (self.phase(), self.ring_members());
-        self.cx.detect(|rules| rules.on_token_lost(phase, &members));
-        if phase != PhaseName::Gather {
-            self.cx.lose_token();
-        }
         let stats = &mut self.cx.stats;
-        match &mut self.phase {
-            Phase::Operational(_) => {
-                stats.operational_token_lost += 1;
-                self.gather(GatherReason::TokenLost);
-            }
-            Phase::Commit(_) => {
-                stats.commit_token_lost += 1;
-                self.gather(GatherReason::TokenLostInCommit);
-            }
-            Phase::Recovery(_) => {
-                stats.recovery_token_lost += 1;
-                self.gather(GatherReason::TokenLostInRecovery);
-            }
-            Phase::Gather(_) => {
-                stats.gather_token_lost += 1;
-                self.on_detector_timer(Timer::Consensus);
-                self.gather(GatherReason::ConsensusExpired);
-            }
-        }
+        let (counter, reason) = match self.phase {
+            Phase::Operational(_) => (&mut stats.operational_token_lost, GatherReason::TokenLost),
+            Phase::Commit(_) => (
+                &mut stats.commit_token_lost,
+                GatherReason::TokenLostInCommit,
+            ),
+            Phase::Recovery(_) => (
+                &mut stats.recovery_token_lost,
+                GatherReason::TokenLostInRecovery,
+            ),
+            Phase::Gather(_) => return,
+        };
+        *counter += 1;
+        self.gather(reason);
     }
 }

@@ -77,10 +77,10 @@ impl Recovery {
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit, mut hop: Hop) -> Self {
         cx.stats.recovery_entered += 1;
         cx.carried = 0;
+        cx.stop_joining();
         cx.event(Event::Recovery(token.ring_id));
         hop.send_commit(cx, &mut token);
         cx.await_token(Duration::ZERO);
-        cx.note_return(&token);
         let companions: Vec<_> = token
             .members
             .iter()
@@ -123,7 +123,7 @@ impl Recovery {
 
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
-        if let Some(previous) = cx.visits.and_then(|it| it.previous) {
+        if let Some(previous) = cx.evidence.visits.and_then(|it| it.previous) {
             self.quickest = self.quickest.min(cx.now.since(previous));
         }
         // The token passes all members before any installs the ring, so it only keeps the floor if all of them agree.
@@ -206,14 +206,20 @@ impl Recovery {
             return None;
         }
         // Other members may have installed the ring, and their JOIN may overtake the token with which this node does so.
-        let waits = !join.is_leave()
+        let wait = cx.timing.join.max(self.quickest * 2);
+        let is_due = cx
+            .evidence
+            .visits
+            .is_some_and(|visits| cx.now < visits.accepted + wait);
+        let waits = cx.timing.visits_to_install > 0
             && self.retrans_flg_clear >= 3
-            && cx.detect(|rules| rules.awaits_last_token(join.system_from, self.quickest));
+            && is_due
+            && !join.is_leave();
         (!waits).then(|| {
             // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
             // ring.
             cx.lists.forgive(&join.failed_list);
-            gather::learn(cx, join, cx.now);
+            gather::learn(cx, join);
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInRecovery))
         })
     }

@@ -8,25 +8,24 @@ use core::time::Duration;
 
 use super::Target;
 use super::context::Context;
-use crate::timers::Timer;
+use super::timers::Timer;
+use crate::tuning::AGREED_FACTOR;
+use crate::wire::Join;
 
 /// Changes of the lists are sent at most this often between two repetitions.
 const CHANGES_MAX: u32 = 8;
-
-/// Once all have agreed, only one repetition in this many goes to all nodes.
-const AGREED_FACTOR: u32 = 4;
 
 impl Context {
     /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
     /// `send_join` asks for. Schedules its repetition.
     pub(super) fn send_join_spaced(&mut self) {
-        self.start(Timer::Join, self.scale().join_interval());
+        self.start(Timer::Join, self.deadlines().join_interval());
         if let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) {
             let delay = Duration::from_nanos(self.random.next() % spread);
             return self.start(Timer::DelayedJoin, delay);
         }
-        let earliest = self.last_join + self.scale().join_interval() / CHANGES_MAX;
-        if self.scale().is_large() && self.now < earliest {
+        let earliest = self.joins.last_to_all + self.deadlines().join_interval() / CHANGES_MAX;
+        if self.deadlines().is_large() && self.now < earliest {
             self.timers.set(Timer::DelayedJoin, earliest);
         } else {
             self.send_current_join(Target::All);
@@ -36,9 +35,9 @@ impl Context {
     /// Repeats the JOIN. If this node `has_consensus`, mostly to the representative alone: the others accept its commit token
     /// whichever JOINs they have missed.
     pub(super) fn repeat_join(&mut self, has_consensus: bool) {
-        let interval = self.scale().join_interval();
-        let is_recent = self.now < self.last_join + interval * AGREED_FACTOR;
-        let may_spare = has_consensus && is_recent && self.scale().is_large();
+        let interval = self.deadlines().join_interval();
+        let is_recent = self.now < self.joins.last_to_all + interval * AGREED_FACTOR;
+        let may_spare = has_consensus && is_recent && self.deadlines().is_large();
         let rep = self.lists.candidates().next();
         match rep.filter(|_| may_spare) {
             Some(rep) => {
@@ -49,19 +48,39 @@ impl Context {
         }
     }
 
+    /// Answers a JOIN whose sender misses this node. An overloaded node repeats its JOIN less often than the other nodes expect.
+    pub(super) fn answer_if_missed(&mut self, join: &Join) {
+        let is_missed = join
+            .observations
+            .as_ref()
+            .is_some_and(|it| it.unheard.contains(&self.me));
+        if is_missed && self.deadlines().is_large() && self.timers.is_set(Timer::Join) {
+            self.send_current_join(Target::Node(join.system_from));
+        }
+    }
+
+    pub(super) fn stop_joining(&mut self) {
+        self.timers.cancel(Timer::Join);
+        self.timers.cancel(Timer::DelayedJoin);
+    }
+
     /// Another node has agreed. While answers still arrive in a large ring, a repeated JOIN would only delay the rest.
     pub(super) fn postpone_join(&mut self) {
-        if self.scale().is_large() {
-            let latest = self.last_join + self.scale().join_interval() * 2;
-            let next = self.now + self.scale().join_interval();
-            self.timers.set(Timer::Join, next.min(latest).max(self.now));
+        if let Some(due) = self
+            .timers
+            .at(Timer::Join)
+            .filter(|_| self.deadlines().is_large())
+        {
+            let interval = self.deadlines().join_interval();
+            let next = (self.now + interval).min(self.joins.last_to_all + interval * 2);
+            self.timers.set(Timer::Join, next.max(due));
         }
     }
 
     /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
     /// another reason, above all in a large ring, where every node would repeat itself during each slow rotation.
     pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
-        let part = if self.scale().is_large() { 2 } else { 16 };
+        let part = if self.deadlines().is_large() { 2 } else { 16 };
         (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
     }
 }

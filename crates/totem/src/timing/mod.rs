@@ -141,6 +141,8 @@ pub struct Timing {
     pub(crate) packet_min: usize,
     /// Other nodes may only join a new ring once its token has returned this often, which shows that all members have installed it.
     pub(crate) visits_to_install: u32,
+    /// True if a node goes on repeating its JOIN until the commit token has been round, so that no node takes it for dead meanwhile.
+    pub(crate) repeats_join_in_commit: bool,
     /// The time between JOINs, and the wait for suspects, grow by their configured length with each of this many candidates.
     pub(crate) candidates_per_step: usize,
     pub(crate) heartbeat_failures_allowed: u32,
@@ -227,6 +229,7 @@ impl Timing {
             rests_while_missing: u32::MAX,
             packet_min: 0,
             visits_to_install: 2,
+            repeats_join_in_commit: true,
             candidates_per_step: 16,
             heartbeat_failures_allowed: value(keys.heartbeat_failures_allowed),
             max_network_delay: ms(max_network_delay),
@@ -351,6 +354,7 @@ impl Timing {
             rests_while_missing: 0,
             packet_min: usize::MAX,
             visits_to_install: 0,
+            repeats_join_in_commit: false,
             candidates_per_step: usize::MAX,
             detection: Detection::OFF,
             failure_detection: FailureDetection::Auto,

@@ -10,11 +10,6 @@ use ringwright_map::VecMap;
 
 use crate::NodeId;
 
-/// The bit beside the stance, in byte 4 of a JOIN, by which a node says that it receives nothing.
-pub(crate) const DEAF: u8 = 0x20;
-/// The bit by which it says that it hears less than half of the members.
-pub(crate) const HEARS_FEW: u8 = 0x10;
-
 /// The operator's choice: `totem.failure_detection`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]

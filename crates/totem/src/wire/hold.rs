@@ -1,15 +1,13 @@
-//! Hold cancel, type 5, 25 bytes, to all: `ring_id` at 13. Between ringwright's nodes a [`Floor`] and a u32 may follow, or `rwh1`,
-//! a u32 count and as many node ids.
-
-use alloc::vec::Vec;
+//! Hold cancel, type 5, 25 bytes: `ring_id` at 13. Between ringwright's nodes an [`Extension`] may follow, which corosync ignores.
 
 use bytes::Bytes;
 
 use super::floor::FLOOR_LEN;
-use super::{Floor, HEADER_LEN, Header, Kind, Malformed, NODES_MAX, Reader, Writer};
+use super::{Floor, HEADER_LEN, Header, Kind, Malformed, Reader, Writer};
 use crate::{NodeId, RingId};
 
-const HEARS: &[u8; 4] = b"rwh1";
+const TOKEN_OVERDUE: &[u8; 4] = b"rwo1";
+const ISOLATED: &[u8; 4] = b"rwi1";
 
 /// A request to release a held token, because a node has something to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,24 +20,18 @@ pub struct HoldCancel {
     pub extension: Extension,
 }
 
-/// The meaning of a hold cancel. The last four variants have no bytes of their own, and are decoded as [`Extension::None`].
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The meaning of a hold cancel.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extension {
-    /// corosync's meaning: the sender has something to send.
+    /// corosync's meaning: the sender has something to send. No bytes follow.
     None,
-    /// The sender asks for the [`Floor`]. On the wire the holder is 0.
+    /// The sender asks for the floor. A [`Floor`] follows whose holder is 0.
     FloorRequest,
-    /// The sender hands the floor over. The number is that of the ring's last message.
+    /// The sender hands the floor over. A [`Floor`] follows, and the sequence number of the ring's last message as a u32.
     FloorGrant(Floor, u32),
-    /// The sender lacks quorum, and receives such reports from these nodes.
-    Hears(Vec<NodeId>),
-    /// The sender's token is overdue. A host without a daemon refuses the datagram.
+    /// The sender is alive, and its token is overdue. `rwo1` follows.
     TokenOverdue,
-    /// The sender is alive, although the receiver may take the token for overdue.
-    Alive,
-    /// The sender gathers, and asks for the receiver's last JOIN.
-    JoinRequest,
-    /// The sender is alone, and has long received nothing.
+    /// The sender is alone, and has long received nothing. `rwi1` follows.
     Isolated,
 }
 
@@ -47,11 +39,8 @@ impl HoldCancel {
     pub(super) fn decode(header: Header, r: &mut Reader<'_>) -> Result<Self, Malformed> {
         let ring_id = r.ring()?;
         let extension = match Floor::decode(r)? {
-            None if r.rest().starts_with(HEARS) => {
-                r.skip(HEARS.len())?;
-                let count = r.count("heard nodes", NODES_MAX)?;
-                Extension::Hears(r.nodes(count)?)
-            }
+            None if r.rest().starts_with(TOKEN_OVERDUE) => Extension::TokenOverdue,
+            None if r.rest().starts_with(ISOLATED) => Extension::Isolated,
             None => Extension::None,
             Some(floor) if floor.holder == NodeId(0) => Extension::FloorRequest,
             Some(floor) => Extension::FloorGrant(floor, r.u32()?),
@@ -77,8 +66,8 @@ impl HoldCancel {
         let extension = match &self.extension {
             Extension::FloorRequest => FLOOR_LEN,
             Extension::FloorGrant(..) => FLOOR_LEN + 4,
-            Extension::Hears(nodes) => nodes.len().saturating_mul(4).saturating_add(8),
-            _ => 0,
+            Extension::TokenOverdue | Extension::Isolated => 4,
+            Extension::None => 0,
         };
         extension.saturating_add(HEADER_LEN + 12)
     }
@@ -88,15 +77,14 @@ impl HoldCancel {
         self.header.encode(Kind::HoldCancel, w);
         w.ring(self.ring_id);
         match self.extension {
-            Extension::Hears(ref nodes) => {
-                w.bytes(HEARS).count(nodes.len()).nodes(nodes);
-            }
+            Extension::None => {}
+            Extension::TokenOverdue => _ = w.bytes(TOKEN_OVERDUE),
+            Extension::Isolated => _ = w.bytes(ISOLATED),
             Extension::FloorRequest => Floor::default().write(w),
             Extension::FloorGrant(floor, seq) => {
                 floor.write(w);
                 w.u32(seq);
             }
-            _ => {}
         }
     }
 }

@@ -2,12 +2,23 @@
 //!
 //! | off | size | field |
 //! |---|---|---|
-//! | 13 | u32 | system_from |
+//! | 13 | u32 | `system_from` |
 //! | 17 | u32 | p |
 //! | 21 | u32 | f |
-//! | 25 | u64 | ring_seq |
-//! | 33 | 4·p | proc_list |
-//! | 33 + 4·p | 4·f | failed_list |
+//! | 25 | u64 | `ring_seq` |
+//! | 33 | 4·p | `proc_list` |
+//! | 33 + 4·p | 4·f | `failed_list` |
+//!
+//! ringwright's nodes append their [`Observations`], which corosync ignores:
+//!
+//! | off | size | field |
+//! |---|---|---|
+//! | 0 | 4 | `rwj1` |
+//! | 4 | u8 | `has_majority` |
+//! | 5 | u8 | `was_away` |
+//! | 6 | u16 | `broken_paths` |
+//! | 8 | u32 | u |
+//! | 12 | 4·u | `unheard` |
 
 use alloc::vec::Vec;
 
@@ -15,6 +26,8 @@ use bytes::Bytes;
 
 use super::{Header, Kind, Malformed, NODES_MAX, Reader, Writer};
 use crate::NodeId;
+
+const OBSERVATIONS: &[u8; 4] = b"rwj1";
 
 /// A node's proposal for the members of the next ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +42,38 @@ pub struct Join {
     pub proc_list: Vec<NodeId>,
     /// Candidates that the sender has declared failed; in a LEAVE, the leaving node comes last.
     pub failed_list: Vec<NodeId>,
+    /// What the sender has observed itself; `None` from corosync.
+    pub observations: Option<Observations>,
+}
+
+/// What a node has observed while it gathers. Its failed list only shows the conclusion.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Observations {
+    /// True if the sender's last ring had most of the listed nodes.
+    pub has_majority: bool,
+    /// True if the sender has recently been paused or cut off.
+    pub was_away: bool,
+    /// The number of candidates that the sender doesn't hear, or that don't hear the sender.
+    pub broken_paths: u16,
+    /// The candidates from which no JOIN has reached the sender for several intervals.
+    pub unheard: Vec<NodeId>,
+}
+
+impl Observations {
+    fn decode(r: &mut Reader<'_>) -> Result<Option<Self>, Malformed> {
+        if !r.rest().starts_with(OBSERVATIONS) {
+            return Ok(None);
+        }
+        r.skip(OBSERVATIONS.len())?;
+        let (has_majority, was_away, broken_paths) = (r.u8()? != 0, r.u8()? != 0, r.u16()?);
+        let count = r.count("unheard nodes", NODES_MAX)?;
+        Ok(Some(Self {
+            has_majority,
+            was_away,
+            broken_paths,
+            unheard: r.nodes(count)?,
+        }))
+    }
 }
 
 impl Join {
@@ -49,6 +94,7 @@ impl Join {
             ring_seq,
             proc_list: r.nodes(candidates)?,
             failed_list: r.nodes(failed)?,
+            observations: Observations::decode(r)?,
         })
     }
 
@@ -59,13 +105,20 @@ impl Join {
         let mut w = Writer::frame(
             Kind::Join,
             self.header,
-            entries.saturating_mul(4).saturating_add(20),
+            entries.saturating_mul(4).saturating_add(32),
         );
         w.node(self.system_from)
             .count(self.proc_list.len())
             .count(self.failed_list.len())
             .u64(self.ring_seq);
         w.nodes(&self.proc_list).nodes(&self.failed_list);
+        if let Some(it) = &self.observations {
+            w.bytes(OBSERVATIONS)
+                .u8(it.has_majority.into())
+                .u8(it.was_away.into())
+                .u16(it.broken_paths);
+            w.count(it.unheard.len()).nodes(&it.unheard);
+        }
         w.finish()
     }
 }

@@ -31,7 +31,7 @@ pub use commit::{Commit, CommitEntry};
 pub use floor::Floor;
 pub use header::{HEADER_LEN, Header, Kind, MAGIC, VERSION};
 pub use hold::{Extension, HoldCancel};
-pub use join::Join;
+pub use join::{Join, Observations};
 pub use mcast::{ENCAPSULATED, MCAST_HEADER_LEN, Mcast, NORMAL};
 pub use merge::MergeDetect;
 pub use reader::Reader;

@@ -56,12 +56,13 @@ fn hold_cancel(f: &HoldCancel) -> Fields {
         .with("ring", f.ring_id);
     let fields = match f.extension {
         Extension::FloorRequest => fields.with("asks_floor", f.header.node),
-        Extension::Hears(ref nodes) => fields.with("hears", &nodes[..]),
+        Extension::TokenOverdue => fields.with("token_overdue", f.header.node),
+        Extension::Isolated => fields.with("isolated", f.header.node),
         Extension::FloorGrant(floor, seq) => fields
             .with("floor", floor.holder)
             .with("seq", hex(seq))
             .detail("floor_serial", floor.serial),
-        _ => fields,
+        Extension::None => fields,
     };
     fields.detail("target", f.header.target)
 }
@@ -101,11 +102,15 @@ pub(super) fn mcast(f: &Mcast) -> Fields {
 }
 
 fn join(f: &Join) -> Fields {
-    Fields::new("")
+    let mut fields = Fields::new("")
         .with("from", f.system_from)
         .with("ring_seq", hex(f.ring_seq))
         .with("proc", f.proc_list.as_slice())
-        .with("failed", f.failed_list.as_slice())
+        .with("failed", f.failed_list.as_slice());
+    if let Some(observed) = f.observations.as_ref().filter(|it| !it.unheard.is_empty()) {
+        fields = fields.with("unheard", observed.unheard.as_slice());
+    }
+    fields
         .detail("header_node", f.header.node)
         .detail("target", f.header.target)
 }

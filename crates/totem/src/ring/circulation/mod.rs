@@ -10,9 +10,10 @@ use super::commit::Hop;
 use super::context::Context;
 use super::flow::{Budget, Flow, Length, Rotation};
 use super::seq::Seq;
+use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
+use crate::detector::Observation;
 use crate::event::Event;
-use crate::timers::Timer;
 use crate::wire::{ENCAPSULATED, Extension, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId};
 
@@ -142,11 +143,7 @@ impl Circulation {
             // The leases of a fast ring last only a few rests, and an uplink drops what would wait much longer. The distance counts
             // twice, as two rotations are judged together. Otherwise a low estimate of it would keep the budget from growing.
             let target = (cx.timing.token / 4).min(cx.timing.rest() + self.budget.distance() * 2);
-            let target = cx
-                .detector
-                .pace
-                .queueing_max
-                .map_or(target, |max| target.min(max));
+            let target = cx.queueing_max.map_or(target, |max| target.min(max));
             self.budget.renew(
                 Rotation {
                     carried,
@@ -166,10 +163,9 @@ impl Circulation {
 
     fn note_pace(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
-        cx.detector.pace.note(cx.now, silence);
         if self.token_seq != Seq::BEFORE_FIRST {
-            let transit = silence.saturating_sub(self.resting(cx));
-            cx.detector.pace.note_transit(cx.now, transit);
+            let rest = self.resting(cx);
+            cx.detector.pace.note_rotation(cx.now, silence, rest);
         }
         if self.held {
             self.slowest_rest = silence.max(self.slowest_rest * 15 / 16);
@@ -211,10 +207,8 @@ impl Circulation {
     /// Returns true if the ring is quiet, no slow rotation lengthens timeouts any more, and it is known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
         (self.held || self.is_quiet(cx))
-            && cx.detector.pace.longest() <= self.resting(cx) * 5 / 4
-            && cx
-                .detector
-                .has_tried_hosts(&cx.timing, cx.installed.members.len())
+            && self.slowest_rest <= self.resting(cx) * 5 / 4
+            && cx.detector.has_tried_hosts(&cx.timing)
     }
 
     /// Returns how long the token rests during one rotation.
@@ -233,13 +227,7 @@ impl Circulation {
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
         let rest = self.resting(cx);
-        // A large ring is slow whenever all send, which says nothing about losses.
-        let slowest = if cx.scale().is_large() {
-            self.slowest_rest
-        } else {
-            cx.detector.pace.longest()
-        };
-        let loses = !is_rep(cx) && slowest > rest + again * 2;
+        let loses = !is_rep(cx) && self.slowest_rest > rest + again * 2;
         let after = if loses { again } else { rest + again };
         after.min(cx.timing.token_retransmit)
     }
@@ -432,7 +420,9 @@ impl Circulation {
             self.aru_unchanged > cx.timing.fail_recv_const,
             self.is_quiet(cx),
         );
-        cx.detect(|rules| rules.has_failed_to_receive(is_counted, self.aru_since, is_quiet))
+        cx.ask(|rules, view| {
+            rules.has_failed_to_receive(view, self.aru_since, is_counted, is_quiet)
+        })
     }
 
     /// Forwards the token, or holds it for a while if no node has anything to send.
@@ -442,7 +432,7 @@ impl Circulation {
         // The allowance for process pauses is added to the token's rest.
         let rest = self.resting(cx);
         cx.await_token(rest);
-        cx.detect(|rules| rules.on_token_forwarded(rest));
+        cx.observe(Observation::TokenForwarded(rest));
         if is_rep(cx) && self.held {
             token.header.node = cx.me;
             self.hop.sent = cx.token(&token);

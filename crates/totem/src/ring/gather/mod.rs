@@ -4,25 +4,29 @@ use super::Phase;
 use super::commit::Commit;
 use super::context::Context;
 use super::sequence::LEAP_MAX;
+use super::timers::Timer;
+use crate::RingId;
+use crate::detector::Observation;
 use crate::event::{Event, GatherReason};
-use crate::timers::Timer;
 use crate::wire::{self, CommitEntry, Header, Join};
-use crate::{Instant, RingId};
 
+/// The gather phase has no state of its own. Its lists outlast it, and the detector knows which candidates agree.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(super) struct Gather {
-    began: Instant,
-}
+pub(super) struct Gather;
 
 impl Gather {
     pub(super) fn enter(cx: &mut Context, reason: GatherReason) -> Self {
+        cx.stats.consensus_timeouts += u64::from(reason == GatherReason::ConsensusTimeout);
+        cx.stats.gather_token_lost += u64::from(reason == GatherReason::ConsensusExpired);
         cx.stats.gather_entered += 1;
         cx.stats.continuous_gather = cx.stats.continuous_gather.saturating_add(1);
         cx.event(Event::Gather(reason));
         cx.renumber();
+        cx.joins.ring_seq = cx.ring_id.seq;
         cx.lists.add_proc(cx.me);
         cx.review_mode();
+        cx.observe(Observation::Gather);
         for timer in [
             Timer::TokenLoss,
             Timer::TokenRetransmit,
@@ -33,27 +37,17 @@ impl Gather {
             cx.timers.cancel(timer);
         }
         cx.send_join_spaced();
-        cx.start(Timer::Consensus, cx.timing.consensus);
-        cx.detect(|rules| rules.on_gather());
-        Self { began: cx.now }
+        Self
     }
 
-    pub(super) fn on_join(&self, cx: &mut Context, join: &Join) -> Option<Phase> {
-        cx.detect(|rules| rules.on_hearing(join.system_from));
-        cx.detect(|rules| rules.on_answer(join));
-        if cx.lists.equal(&join.proc_list, &join.failed_list) {
-            if cx.detect(|rules| rules.on_agreement(join)) {
-                cx.postpone_join();
-            }
-            return Self::commit_if_agreed(cx);
+    pub(super) fn on_join(cx: &mut Context, join: &Join) -> Option<Phase> {
+        if let Some(reason) = learn(cx, join) {
+            return Some(Phase::Gather(Self::enter(cx, reason)));
         }
-        let news = learn(cx, join, self.began) | cx.detect(|rules| rules.on_disagreement(join));
-        news.then(|| {
-            let next = Self::enter(cx, GatherReason::Join);
-            let agrees = cx.detect(|rules| rules.implies_agreement(join));
-            let committed = agrees.then(|| next.on_join(cx, join));
-            committed.flatten().unwrap_or(Phase::Gather(next))
-        })
+        if join.system_from != cx.me && cx.lists.equal(&join.proc_list, &join.failed_list) {
+            cx.postpone_join();
+        }
+        Self::commit_if_agreed(cx)
     }
 
     /// Handles a commit token for the ring that we also proposed.
@@ -64,9 +58,6 @@ impl Gather {
             .map(|&(node, _)| node)
             .eq(cx.lists.candidates());
         if !same_members || token.ring_id.seq <= cx.ring_id.seq {
-            return None;
-        }
-        if cx.detect(|rules| rules.refuses_commit()) {
             return None;
         }
         let rep = token.members.first().map(|&(node, _)| node);
@@ -80,11 +71,7 @@ impl Gather {
     }
 
     pub(super) fn commit_if_agreed(cx: &mut Context) -> Option<Phase> {
-        let is_agreed = if cx.failed_to_receive {
-            cx.detect(|rules| rules.have_all_agreed_once())
-        } else {
-            cx.detect(|rules| rules.has_consensus())
-        };
+        let is_agreed = cx.ask(|rules, view| rules.has_consensus(view));
         if !is_agreed || !cx.reserve(cx.ring_seq_high + 4) {
             return None;
         }
@@ -108,32 +95,24 @@ impl Gather {
     }
 }
 
-/// Merges new information from a JOIN into our lists. Returns true if they changed. This node has been asking for the JOINs of the
-/// others since `asked`.
-///
-/// Failed lists sent before the last ring are ignored. Just after we installed a ring or reinstated a node, all are ignored, since
-/// their senders may not know our current state yet. They repeat their JOIN if it still applies.
-pub(super) fn learn(cx: &mut Context, join: &Join, asked: Instant) -> bool {
-    if cx.lists.cover(&join.proc_list, &join.failed_list) || cx.lists.is_failed(join.system_from) {
-        return false;
-    }
-    let mut news = false;
+/// Merges a JOIN's join list into ours, and lets the detector judge its failed list. Returns the reason if our lists have changed.
+pub(super) fn learn(cx: &mut Context, join: &Join) -> Option<GatherReason> {
+    let mut has_grown = false;
     for &node in &join.proc_list {
-        news |= cx.lists.add_proc(node);
-        // A node that is only in the sender's nodelist can't be on a ring with this one.
-        if !cx.is_known(node) && cx.detect(|rules| rules.exclude(node)) {
-            cx.event(Event::Unlisted(node));
-            news = true;
+        if !cx.lists.is_failed(join.system_from) && cx.lists.add_proc(node) {
+            has_grown = true;
+            // A node that is only in the sender's nodelist can't be on a ring with this one.
+            if !cx.is_known(node) {
+                cx.lists.add_failed(node);
+                cx.event(Event::Unlisted(node));
+            }
         }
     }
-    if (cx.predates_ring(join) || cx.now < cx.detector.ignore_failures_until) && !join.is_leave() {
-        return news;
+    if join.is_leave() && !cx.lists.is_failed(join.system_from) {
+        cx.event(Event::Left(join.system_from));
     }
-    news |= cx.detect(|rules| rules.on_failed_list(join, asked));
-    if let (true, Some(&leaver)) = (join.is_leave(), join.failed_list.last()) {
-        cx.event(Event::Left(leaver));
-    }
-    news
+    let verdict = cx.observe(Observation::JoinMerged(join));
+    has_grown.then_some(GatherReason::Join).or(verdict)
 }
 
 #[cfg(test)]

@@ -13,9 +13,9 @@ use core::time::Duration;
 use crate::ring::circulation::Circulation;
 use crate::ring::context::Context;
 use crate::ring::seq::Seq;
+use crate::ring::timers::Timer;
 use crate::ring::window::{WINDOW_MAX, Window};
 use crate::ring::{Source, Target};
-use crate::timers::Timer;
 use crate::wire::{self, Extension, NORMAL, Token};
 use crate::{Instant, NodeId};
 
@@ -207,7 +207,7 @@ impl Floor {
             return;
         }
         if source.room_for_next().is_some() {
-            if cx.now > self.heard + SILENCE + cx.detector.pace.usual_delay(cx.now) * 2 {
+            if cx.now > self.heard + SILENCE + cx.detector.pace.delay(cx.now) * 2 {
                 let successor = circulation.successor();
                 self.hand_over(cx, successor);
                 self.has_asked = true;

@@ -10,11 +10,12 @@ use super::context::{Context, Installed};
 use super::gather::{self, Gather};
 use super::recovery::Recovery;
 use super::seq::Seq;
+use super::timers::Timer;
 use super::window::{Stored, Window};
 use super::{Configuration, Output, Phase, Source};
 use crate::NodeId;
+use crate::detector::Observation;
 use crate::event::{Event, GatherReason};
-use crate::timers::Timer;
 use crate::wire::{
     Extension, Header, HoldCancel, Join, MCAST_HEADER_LEN, MergeDetect, NORMAL, Token, Writer,
 };
@@ -58,15 +59,14 @@ impl Operational {
         cx.output(Output::Regular(Configuration {
             ring_id,
             members: members.clone(),
-            joined: joined.clone(),
+            joined,
             left: Vec::new(),
         }));
         cx.installation_pending = true;
         cx.event(Event::Operational(ring_id));
 
-        cx.detect(|rules| rules.on_ring_formed(&members));
+        cx.observe(Observation::Install);
         cx.lists.reset(&members);
-        cx.detector.ignore_failures_until = cx.now + cx.timing.join;
         cx.detector.modes.stances.on_ring(&members);
         let window = core::mem::take(&mut recovery.window);
         cx.installed = Installed {
@@ -77,7 +77,6 @@ impl Operational {
             is_native: has_floor,
         };
         cx.review_mode();
-        cx.detect(|rules| rules.on_ring_installed(&joined));
         let waits = cx.installed.members.len() > 1;
         let mut circulation = core::mem::take(&mut recovery.circulation);
         if has_floor {
@@ -231,7 +230,7 @@ impl Operational {
 
     pub(super) fn on_join(&mut self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let from = join.system_from;
-        if cx.predates_ring(join) || join.failed_list.contains(&cx.me) {
+        if !cx.ask(|rules, view| rules.is_interrupted_by(view, join)) {
             return None;
         }
         if join.is_leave() {
@@ -239,11 +238,7 @@ impl Operational {
         } else if self.puts_off(cx, from) {
             return None;
         }
-        let reason = if gather::learn(cx, join, cx.now) {
-            GatherReason::Join
-        } else {
-            GatherReason::JoinWhileOperational
-        };
+        let reason = gather::learn(cx, join).unwrap_or(GatherReason::JoinWhileOperational);
         Some(Phase::Gather(Gather::enter(cx, reason)))
     }
 
@@ -260,7 +255,8 @@ impl Operational {
         let aru_before = self.circulation.accept(cx, token, window)?;
         let safe = self.circulation.safe;
         window.free(safe.earlier(cx.installed.delivered));
-        cx.note_spread(safe);
+        cx.evidence
+            .note_spread(cx.now, safe, cx.installed.delivered);
         let behind = self.exchange(cx, token, window, source);
         let lowered = self.circulation.lower_aru(cx, token, window, aru_before);
         Some(lowered.map(|()| behind))

@@ -1,0 +1,219 @@
+//! ringwright's own detector: passes each observation to the [rules](super::rules) that it concerns, and derives the failed list.
+
+use core::time::Duration;
+
+use super::observation::{LinkHint, Observation, Rules, Verdict, View};
+use super::peers::{Peers, Stage};
+use super::rules::{
+    adoption, clique, dissent, hearing, isolation, pings, quarantine, signs, silence, stalls,
+};
+use crate::event::GatherReason;
+use crate::wire::{Extension, HoldCancel, Join, Observations};
+use crate::{Instant, NodeId};
+
+impl Peers {
+    /// Brings the failed list into line with what is known now, and asks to be woken at the next deadline. A node is in the list
+    /// only as long as a rule wants it there, so it is readmitted as soon as the reason has gone.
+    fn review(&mut self, view: &mut View<'_>, reason: GatherReason) {
+        let mut next = None;
+        if self.stage == Stage::Gather {
+            for &node in view.lists.proc().iter().filter(|node| **node != view.me) {
+                if let since @ None = &mut self.candidate(node).since {
+                    *since = Some(view.now);
+                    self.grown = view.now;
+                }
+            }
+            next = silence::review(self, view);
+            let losers = clique::losers(self, view);
+            for (&node, candidate) in self
+                .candidates
+                .iter_mut()
+                .filter(|(_, it)| it.since.is_some())
+            {
+                let was_excluded = candidate.is_excluded;
+                candidate.is_excluded = candidate.is_overdue || losers.contains(&node);
+                if candidate.is_excluded && !view.lists.is_failed(node) {
+                    view.verdicts
+                        .extend([Verdict::Exclude(node), Verdict::Gather(reason)]);
+                } else if was_excluded && !candidate.is_excluded {
+                    view.verdicts.extend([
+                        Verdict::Readmit(node),
+                        Verdict::Gather(GatherReason::Reinstate),
+                    ]);
+                }
+            }
+        }
+        if let Some(at) = next.into_iter().chain(self.next_pings).min() {
+            view.decide(Verdict::WakeAt(at));
+        }
+    }
+
+    fn on_gather(&mut self, view: &mut View<'_>) {
+        let before = core::mem::replace(&mut self.stage, Stage::Gather);
+        if before != Stage::Gather {
+            (self.began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
+            self.candidates.values_mut().for_each(|it| it.since = None);
+            // Only the first member notices that the token is lost, and its JOIN reaches the others a little before their own timeouts.
+            let is_token_lost = view.now + view.deadlines().token() / 2 >= self.token_due;
+            match before {
+                Stage::Forming => view.pace.failed_attempts += u32::from(is_token_lost),
+                _ => self.token_lost_since = view.last_visit.filter(|_| is_token_lost),
+            }
+        }
+        self.review(view, GatherReason::Join);
+    }
+
+    fn on_join(&mut self, view: &mut View<'_>, join: &Join) {
+        let from = join.system_from;
+        if join.failed_list.contains(&from) {
+            quarantine::lift(self, from);
+            return signs::on_departure(self, from);
+        }
+        stalls::on_join(self, view, join);
+        if hearing::on_join(self, view, join) {
+            dissent::on_answer(self, view, join);
+            signs::on_answer(self, view, from);
+            pings::on_alive(self, view.now, from);
+            adoption::on_answer(self, view, join);
+        } else if join.failed_list.contains(&view.me) {
+            signs::on_exclusion(self, view, from);
+        }
+    }
+
+    fn on_hint(&mut self, view: &mut View<'_>, hint: LinkHint) {
+        let now = view.now;
+        match hint {
+            LinkHint::PortUnreachable(node) => signs::on_refusal(self, view, node, Duration::ZERO),
+            LinkHint::ProcessGone(node) => {
+                signs::on_refusal(self, view, node, LinkHint::CHECK_TIME);
+            }
+            LinkHint::LinkDown => signs::on_unplugged(self, view),
+            LinkHint::Restarted(node) if node != view.me && view.lists.is_candidate(node) => {
+                signs::on_departure(self, node);
+                view.decide(Verdict::Gather(GatherReason::Restarted(node)));
+            }
+            LinkHint::HostUp(node) => return pings::on_host_up(self, now, node),
+            LinkHint::Relayed(node) => return pings::on_alive(self, now, node),
+            LinkHint::Trickling(node) if view.nodes.contains(&node) => {
+                (self.trickled, self.peer(node).last_heard) = (Some(now), Some(now));
+                return;
+            }
+            LinkHint::ProcessUp(node) if view.nodes.contains(&node) => {
+                return hearing::on_link_up(self, view, node);
+            }
+            LinkHint::Restarted(_) | LinkHint::ProcessUp(_) | LinkHint::Trickling(_) => return,
+        }
+        self.review(view, GatherReason::ConsensusTimeout);
+    }
+
+    fn on_hold_cancel(&mut self, view: &mut View<'_>, cancel: &HoldCancel) {
+        let from = cancel.header.node;
+        if cancel.extension == Extension::Isolated && view.nodes.contains(&from) {
+            isolation::on_isolated(self, view, from);
+        } else if let Some(host) = self.watched.get_mut(&from) {
+            host.has_spoken = true;
+        }
+    }
+
+    fn on_install(&mut self, view: &mut View<'_>) {
+        quarantine::on_install(self, view);
+        pings::on_install(self, view);
+        self.all.retain(|node, _| view.nodes.contains(node));
+        self.candidates.clear();
+        (self.stage, view.pace.failed_attempts) = (Stage::Operational, 0);
+    }
+}
+
+impl Rules for Peers {
+    fn on_frame(&mut self, now: Instant) {
+        self.last_received = now;
+    }
+
+    fn observe(&mut self, view: &mut View<'_>, observation: Observation<'_>) {
+        match observation {
+            Observation::Hint(hint) => self.on_hint(view, hint),
+            Observation::TokenForwarded(rest) => pings::on_token(self, view, rest),
+            Observation::Message => pings::on_message(self, view.now),
+            Observation::HoldCancel(cancel) => self.on_hold_cancel(view, cancel),
+            Observation::Join(join) if join.system_from == view.me => {}
+            Observation::Join(join)
+                if self.stage == Stage::Operational && !self.is_interrupted_by(view, join) => {}
+            Observation::Join(join) => self.on_join(view, join),
+            Observation::JoinMerged(_) => self.review(view, GatherReason::Join),
+            Observation::Gather => self.on_gather(view),
+            Observation::Commit => {
+                stalls::on_commit(self, view);
+                self.stage = Stage::Forming;
+            }
+            Observation::Install => self.on_install(view),
+            Observation::Patience => {
+                self.next_pings = None;
+                self.candidates
+                    .values_mut()
+                    .for_each(|it| it.suspicion = None);
+            }
+            Observation::Nodelist => view
+                .nodes
+                .iter()
+                .for_each(|node| quarantine::lift(self, *node)),
+            Observation::Timeout => {
+                pings::on_timeout(self, view);
+                self.review(view, GatherReason::ConsensusTimeout);
+            }
+        }
+    }
+
+    fn heeds(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
+        let is_leave = join.is_some_and(Join::is_leave);
+        let (is_operational, peer) = (self.stage == Stage::Operational, self.peer(from));
+        peer.last_heard = (!is_leave).then_some(view.now);
+        is_leave || !is_operational || view.now >= peer.quarantined_until
+    }
+
+    fn is_interrupted_by(&self, view: &View<'_>, join: &Join) -> bool {
+        let from = join.system_from;
+        if self.stage == Stage::Forming {
+            // A candidate with other lists will drop the commit token, and one that is out of reach won't get it. corosync waits for
+            // the token timeout.
+            let is_blocking = !view.lists.equal(&join.proc_list, &join.failed_list)
+                || hearing::misses_predecessor(self, view, from);
+            return from != view.me && view.lists.is_candidate(from) && is_blocking;
+        }
+        view.ends_ring(join)
+    }
+
+    fn has_consensus(&self, view: &View<'_>) -> bool {
+        let agrees = |node| {
+            self.candidates
+                .get(&node)
+                .is_some_and(|it| hearing::agrees(self, view, it))
+        };
+        view.lists.candidates().all(|node| {
+            node == view.me || agrees(node) && !hearing::misses_predecessor(self, view, node)
+        })
+    }
+
+    fn observations(&self, view: &View<'_>) -> Option<Observations> {
+        Some(hearing::observations(self, view))
+    }
+
+    fn may_announce(&self, view: &View<'_>) -> bool {
+        !isolation::is_isolated(self, view)
+    }
+
+    /// corosync only counts visits: that takes less than a second on a busy ring, when the message may just be late, and half an hour
+    /// on an idle one. Here a message may be as late as a silent node, and a fast ring that is idle only waits longer while
+    /// fragments trickle in.
+    fn has_failed_to_receive(
+        &self,
+        view: &View<'_>,
+        since: Instant,
+        is_counted: bool,
+        is_quiet: bool,
+    ) -> bool {
+        let is_late = |since| view.now.since(since) > view.timing.token + view.timing.consensus;
+        let is_hopeless =
+            is_quiet && !view.modes.mode.is_patient() && self.trickled.is_none_or(is_late);
+        is_late(since) && (is_counted || is_hopeless)
+    }
+}

@@ -1,0 +1,68 @@
+//! The estimator from which all adaptive deadlines follow.
+
+use core::time::Duration;
+
+use crate::Instant;
+use crate::tuning::{WINDOW_MAX, WINDOW_PER_DELAY};
+
+/// The longest recent delay of one kind: the maximum of the samples in the present window of time and in the window before it.
+///
+/// A mean or a variance would hide what matters here, which is the rare long delay. `MEMORY` multiplies the length of the windows.
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub(super) struct Estimator<const MEMORY: u32 = 1> {
+    /// The longest sample of the previous window.
+    previous: Duration,
+    /// The longest sample of the present window.
+    current: Duration,
+    /// When the present window began.
+    since: Instant,
+}
+
+impl<const MEMORY: u32> Estimator<MEMORY> {
+    fn window(&self) -> Duration {
+        (self.previous.max(self.current) * WINDOW_PER_DELAY).min(WINDOW_MAX) * MEMORY
+    }
+
+    pub(super) fn get(&self, now: Instant) -> Duration {
+        match (now.since(self.since), self.window()) {
+            (age, window) if age < window => self.previous.max(self.current),
+            (age, window) if age < window * 2 => self.current,
+            _ => Duration::ZERO,
+        }
+    }
+
+    pub(super) fn note(&mut self, now: Instant, sample: Duration) {
+        if now >= self.since + self.window() {
+            (self.previous, self.current, self.since) = (self.get(now), Duration::ZERO, now);
+        }
+        self.current = self.current.max(sample);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_delay_is_remembered_for_one_or_two_windows_whatever_follows() {
+        let (mut estimator, second) = (Estimator::<1>::default(), Duration::from_secs(1));
+        let at = |seconds| Instant::ZERO + second * seconds;
+        estimator.note(at(100), second);
+        estimator.note(at(131), second / 2);
+        assert_eq!(
+            [131, 160, 161, 190, 191].map(|seconds| estimator.get(at(seconds)).as_millis()),
+            [1000, 1000, 500, 500, 0]
+        );
+    }
+
+    #[test]
+    fn a_short_delay_is_soon_forgotten() {
+        let (mut estimator, delay) = (Estimator::<1>::default(), Duration::from_millis(10));
+        estimator.note(Instant::ZERO, delay);
+        assert_eq!(
+            [255, 256].map(|times| estimator.get(Instant::ZERO + delay * times)),
+            [delay, Duration::ZERO]
+        );
+    }
+}

@@ -1,0 +1,53 @@
+//! Of two candidates that don't hear each other, the one with the worse [`Rank`](crate::detector::peers::Rank) is excluded.
+//!
+//! Each node goes through the candidates in the order of their ranks, and keeps those that have a path to all that it has kept so far.
+//! The members of the first such clique hear each other's JOINs, so all of them compute that same clique, whomever else they hear.
+//! Sources: Suresh and others, "Stable and Consistent Membership at Scale with Rapid"; Ng and others, "Omni-Paxos".
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::silence::path_timeout;
+use crate::NodeId;
+use crate::detector::observation::View;
+use crate::detector::peers::{Candidate, Peers, Proposal};
+
+/// Returns the candidates that answer this node, but have to go because a path between them and another candidate is broken.
+pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
+    let is_live = |it: &Candidate| it.since.is_some() && it.answered.is_some() && !it.is_overdue;
+    let live = peers.candidates.values().filter(|it| is_live(it));
+    let mut proposals: Vec<_> = live.filter_map(|it| it.proposal.as_ref()).collect();
+    // Usually only dead nodes are unheard, which spares the comparison of all pairs.
+    let mut unheard = proposals.iter().flat_map(|it| it.unheard.keys());
+    if !unheard.any(|node| *node == view.me || peers.candidates.get(node).is_some_and(is_live)) {
+        return Vec::new();
+    }
+    let answer = view.deadlines().answer();
+    // The last JOIN of a node that has died since would still claim that all its paths work.
+    proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
+    // An observation is already this old when it is first reported.
+    let timeout = path_timeout(view).saturating_sub(answer);
+    let (mut kept, mut losers) = (Vec::<&Proposal>::new(), Vec::new());
+    for next in proposals {
+        let wait = if peers.was_excluded(next.rank.node) {
+            Duration::ZERO
+        } else {
+            timeout
+        };
+        let misses = |one: &Proposal, other: NodeId| {
+            // corosync has waited already. The other JOINs only get the time to arrive.
+            let wait = if one.rank.is_corosync { answer } else { wait };
+            one.unheard
+                .get(&other)
+                .is_some_and(|since| one.received >= *since + wait)
+        };
+        let is_apart =
+            |other: &&Proposal| misses(next, other.rank.node) || misses(other, next.rank.node);
+        if misses(next, view.me) || kept.iter().any(is_apart) {
+            losers.push(next.rank.node);
+        } else {
+            kept.push(next);
+        }
+    }
+    losers
+}

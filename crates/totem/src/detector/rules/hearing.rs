@@ -1,0 +1,147 @@
+//! Nodes exchange what they observe. Each JOIN lists the candidates that its sender doesn't hear, and only counts as an answer for the
+//! other candidates. So a path that is broken in one direction looks the same from both of its ends.
+//!
+//! Unlike an entry in Totem's failed list, an observation is never copied from another node, and ends with the next JOIN that arrives.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::detector::observation::View;
+use crate::detector::peers::{Candidate, Peers, Proposal, Rank, Stage};
+use crate::lists::Lists;
+use crate::wire::{Join, Observations};
+use crate::{Instant, NodeId};
+
+/// Returns what this node appends to its JOINs.
+pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Observations {
+    // A node that has filled in the commit token waits for no more JOINs, and corosync sends none at that stage.
+    let wait = if peers.stage == Stage::Gather {
+        view.deadlines().answer()
+    } else {
+        Duration::MAX
+    };
+    let unheard: Vec<_> = peers.quiet_for(view.now, wait, |candidate| {
+        let heard = candidate
+            .proposal
+            .as_ref()
+            .map(|it| it.received)
+            .filter(|at| Some(*at) >= candidate.since);
+        // A node that was excluded without having been heard should learn that as soon as possible.
+        if candidate.is_rejected || candidate.is_overdue && heard.is_none() {
+            return Some(Instant::ZERO);
+        }
+        heard.or(candidate.since)
+    });
+    let unanswered = peers.quiet_for(view.now, wait, Candidate::unanswered_since);
+    Observations {
+        has_majority: view.has_majority(),
+        was_away: returned(peers, view).is_some_and(|at| view.now < at + view.timing.consensus * 2),
+        broken_paths: u16::try_from(unanswered.len()).unwrap_or(u16::MAX),
+        unheard,
+    }
+}
+
+/// Records that a link of knet to a node works again.
+pub(in crate::detector) fn on_link_up(peers: &mut Peers, view: &View<'_>, node: NodeId) {
+    peers.peer(node).last_heard = Some(view.now);
+    // libknet takes much longer to use its end of the link, so even a short outage of this node goes on towards a corosync member.
+    if view.is_member(node) && view.modes.stances.is_corosync(node) {
+        peers.reconnected = Some(view.now);
+    }
+}
+
+/// Returns when this node's last pause or outage ended.
+pub(super) fn returned(peers: &Peers, view: &View<'_>) -> Option<Instant> {
+    peers
+        .reconnected
+        .max(view.pace.last_pause.map(|(end, _)| end))
+}
+
+fn rank(view: &View<'_>, node: NodeId, said: &Observations) -> Rank {
+    Rank {
+        // A node that was away still takes its old ring for the majority.
+        is_outsider: !said.has_majority || view.has_majority() && !view.is_member(node),
+        was_away: said.was_away,
+        is_corosync: view.modes.stances.is_corosync(node),
+        broken_paths: said.broken_paths,
+        node,
+    }
+}
+
+/// Records another node's JOIN. Returns true if it is an answer.
+pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Join) -> bool {
+    let (from, now, wait) = (join.system_from, view.now, view.deadlines().answer());
+    let is_late = peers.stage == Stage::Gather && now > peers.began + wait / 2;
+    // Silence says nothing about the other nodes while this node hears none of them.
+    let is_heard = |it: &Candidate| it.proposal.as_ref().map(|it| it.received) >= Some(peers.began);
+    let was_unplugged = peers.stage == Stage::Gather && peers.reconnected >= Some(peers.began);
+    if (is_late || was_unplugged) && !peers.candidates.values().any(is_heard) {
+        peers.reconnected = Some(now);
+    }
+    let before = peers.candidate(from).proposal.take();
+    // corosync appends nothing. It never takes a failed node back, so its failed list has the effect of broken paths.
+    let mut said = join.observations.clone().unwrap_or_else(|| Observations {
+        has_majority: view.has_majority(),
+        was_away: false,
+        broken_paths: u16::try_from(join.failed_list.len()).unwrap_or(u16::MAX),
+        unheard: join.failed_list.clone(),
+    });
+    // A node may not know that it was away, and corosync doesn't say so. A late first JOIN shows it.
+    said.was_away |= before.as_ref().map_or(is_late, |it| it.rank.was_away);
+    let since = |node: &NodeId| match &before {
+        Some(before) => before.unheard.get(node).copied().unwrap_or(now),
+        // A node that has gathered alone only misses JOINs because this ring has sent none so far.
+        None => now + wait,
+    };
+    let proposal = Proposal {
+        received: now,
+        lists: Lists::new(&join.proc_list, &join.failed_list),
+        unheard: said
+            .unheard
+            .iter()
+            .map(|node| (*node, since(node)))
+            .collect(),
+        rank: rank(view, from, &said),
+    };
+    let misses_me = proposal.unheard.contains_key(&view.me);
+    // Only one of two nodes gives way when it is excluded. Otherwise each would go on excluding the other for that reason alone.
+    let outranks_me = || proposal.rank < rank(view, view.me, &observations(peers, view));
+    let is_refusal = misses_me
+        || proposal.lists.is_failed(view.me) && outranks_me() && !view.lists.is_failed(view.me);
+    let candidate = peers.candidate(from);
+    candidate.proposal = Some(proposal);
+    !is_refusal && !candidate.is_rejected
+}
+
+/// Returns true if a candidate's last JOIN is an answer in this gather phase, and has this node's own lists.
+pub(in crate::detector) fn agrees(peers: &Peers, view: &View<'_>, candidate: &Candidate) -> bool {
+    let is_same =
+        |it: &Proposal| candidate.answered == Some(it.received) && it.lists == *view.lists;
+    peers.has_answered(candidate)
+        && candidate.suspicion.is_none()
+        && candidate.proposal.as_ref().is_some_and(is_same)
+}
+
+/// Returns true if a candidate says that it doesn't hear the node from which it would get the token.
+pub(in crate::detector) fn misses_predecessor(
+    peers: &Peers,
+    view: &View<'_>,
+    node: NodeId,
+) -> bool {
+    let proposal = peers
+        .candidates
+        .get(&node)
+        .and_then(|it| it.proposal.as_ref());
+    proposal
+        .filter(|it| !it.unheard.is_empty())
+        .is_some_and(|proposal| {
+            let before = view
+                .lists
+                .candidates()
+                .take_while(|other| *other != node)
+                .last();
+            before
+                .or_else(|| view.lists.candidates().last())
+                .is_some_and(|it| proposal.unheard.contains_key(&it))
+        })
+}

@@ -1,0 +1,32 @@
+//! A lone node that receives nothing doesn't announce its ring.
+//!
+//! To the other nodes it looks healthy, so each announcement would start a merge that fails. It sends [`Extension::Isolated`] instead,
+//! which disturbs no ring, not even corosync's. Another isolated node that hears this frame announces itself again.
+//!
+//! [`Extension::Isolated`]: crate::wire::Extension::Isolated
+
+use crate::NodeId;
+use crate::detector::observation::{Verdict, View};
+use crate::detector::peers::Peers;
+use crate::event::Event;
+
+pub(in crate::detector) fn is_isolated(peers: &Peers, view: &View<'_>) -> bool {
+    let is_alone = view.lists.proc().len() == 1 && view.nodes.len() > 1;
+    is_alone && view.now >= peers.last_received + view.timing.token
+}
+
+/// Reports a node that keeps saying that it is isolated. It doesn't hear this ring's announcements.
+pub(in crate::detector) fn on_isolated(peers: &mut Peers, view: &mut View<'_>, node: NodeId) {
+    let (now, period, peer) = (view.now, view.timing.token, peers.peer(node));
+    if peer
+        .last_heard
+        .replace(now)
+        .is_none_or(|last| now >= last + period)
+        || now >= peer.isolated_since + period * 2
+    {
+        peer.isolated_since = now;
+    } else if now >= peer.isolated_since + period {
+        peer.isolated_since = now;
+        view.decide(Verdict::Report(Event::Apart(node)));
+    }
+}

@@ -1,0 +1,58 @@
+//! A node whose attempts to join keep failing is ignored for a while, as each attempt interrupts the ring.
+//!
+//! The quarantine grows with each failure: a busy machine is soon heard again, and a broken path may last. corosync accepts each
+//! attempt at once, and waits for `consensus` each time.
+
+use crate::detector::observation::{Verdict, View};
+use crate::detector::peers::Peers;
+use crate::event::Event;
+use crate::tuning::{DOUBLINGS_MAX, MARGIN, QUARANTINE_ROTATIONS};
+use crate::{Instant, NodeId};
+
+/// Counts the exclusions from a new ring, and sets the quarantines.
+pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
+    let (now, size) = (view.now, view.lists.candidates().count());
+    view.lists.candidates().for_each(|node| lift(peers, node));
+    let Some(suspect) = view.modes.configured.suspect_timeout() else {
+        return;
+    };
+    let (round, answer) = (
+        view.timing.token + view.timing.consensus,
+        view.deadlines().answer(),
+    );
+    // The smaller side has less to interrupt, and two rings that both wait long may miss each other.
+    let longest = if size * 2 > view.nodes.len() {
+        round
+    } else {
+        suspect * MARGIN
+    };
+    let shortest = (suspect * MARGIN).max(view.pace.delay(now) * QUARANTINE_ROTATIONS);
+    for &node in view.lists.failed() {
+        let proposal = peers
+            .candidates
+            .get(&node)
+            .and_then(|it| it.proposal.as_ref());
+        let is_alive = proposal.is_some_and(|it| now < it.received + answer * 2);
+        let peer = peers.peer(node);
+        if now > peer.quarantined_until + round * 3 {
+            peer.exclusions = peer.exclusions.min(1);
+        }
+        peer.exclusions += 1;
+        peer.quarantined_until = now;
+        // After a short interruption, the first attempt may cross with the new ring. A lone node has no ring to interrupt.
+        if let Some(repeats) = peer.exclusions.checked_sub(3).filter(|_| size > 1) {
+            peer.quarantined_until =
+                now + (shortest * (1 << (repeats * 2).min(DOUBLINGS_MAX))).min(longest);
+            if is_alive {
+                view.decide(Verdict::Report(Event::Apart(node)));
+            }
+        }
+    }
+}
+
+/// Forgets the failed attempts of a node, because it is a member again or their cause has probably gone.
+pub(in crate::detector) fn lift(peers: &mut Peers, node: NodeId) {
+    if let Some(peer) = peers.all.get_mut(&node) {
+        (peer.exclusions, peer.quarantined_until) = (0, Instant::ZERO);
+    }
+}

@@ -1,0 +1,102 @@
+//! Certain signs act at once: a closed port, a new process, a LEAVE and a lost carrier (Leners and others, "Falcon").
+
+use core::time::Duration;
+
+use crate::detector::observation::{Verdict, View};
+use crate::detector::peers::{Peers, Sign, Stage};
+use crate::event::GatherReason;
+use crate::{Instant, NodeId};
+
+/// The node's host refuses datagrams, and the transport has since waited `checked` for the node.
+pub(in crate::detector) fn on_refusal(
+    peers: &mut Peers,
+    view: &mut View<'_>,
+    node: NodeId,
+    checked: Duration,
+) {
+    let is_meant =
+        view.timing.detection.refused && node != view.me && view.lists.is_candidate(node);
+    if is_meant && view.now >= peers.peer(node).refusals_ignored_until {
+        // The host has answered, so a node that is restarting only needs the time to send a JOIN.
+        let due = view.now + view.timing.join.saturating_sub(checked);
+        suspect(
+            peers,
+            view,
+            node,
+            (Sign::Refusal, due),
+            GatherReason::Refused(node),
+        );
+    }
+}
+
+/// Suspects a candidate, and starts a gather phase in which it can answer.
+pub(super) fn suspect(
+    peers: &mut Peers,
+    view: &mut View<'_>,
+    node: NodeId,
+    sign: (Sign, Instant),
+    reason: GatherReason,
+) {
+    peers.candidate(node).suspicion.get_or_insert(sign);
+    if peers.stage != Stage::Gather {
+        view.decide(Verdict::Gather(reason));
+    }
+}
+
+/// Clears a node of all suspicion, because it has answered.
+pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, node: NodeId) {
+    let candidate = peers.candidate(node);
+    (candidate.answered, candidate.is_overdue) = (Some(view.now), false);
+    // A refusal may answer a datagram from before the node's start. One that was wrong may come from a packet filter, and would
+    // start one gather phase after the other.
+    let quiet = match candidate.suspicion.take() {
+        Some((Sign::Refusal, _)) => view.timing.token,
+        _ => view.timing.join * 2,
+    };
+    let until = &mut peers.peer(node).refusals_ignored_until;
+    *until = (*until).max(view.now + quiet);
+}
+
+/// Excludes a node on its own word: it leaves, has declared itself failed, or is a new process. This applies in a patient ring too.
+pub(in crate::detector) fn on_departure(peers: &mut Peers, node: NodeId) {
+    let candidate = peers.candidate(node);
+    (candidate.is_overdue, candidate.answered) = (true, None);
+}
+
+/// A node that this node can't win back has excluded it. The sooner this node has a ring of its own, the sooner it stops acting on
+/// the old ring's quorum.
+pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: NodeId) {
+    // A JOIN that has waited during a stall of this node is outdated, and the next JOIN will be an answer.
+    let began = if peers.stage == Stage::Gather {
+        peers.began
+    } else {
+        view.now
+    };
+    let resumed = view
+        .pace
+        .last_pause
+        .map_or(began, |(end, _)| end.max(began));
+    let due = resumed + view.deadlines().join_interval() * 2;
+    peers
+        .candidate(by)
+        .suspicion
+        .get_or_insert((Sign::Exclusion, due));
+}
+
+/// This node's own address or carrier is gone, so no token can come.
+pub(in crate::detector) fn on_unplugged(peers: &mut Peers, view: &mut View<'_>) {
+    if view.timing.detection.unplugged && view.lists.candidates().nth(1).is_some() {
+        // The other nodes get the answer timeout from now, and again from when the first of them is heard.
+        let due = *peers.reconnected.insert(view.now);
+        let (me, lists) = (view.me, view.lists);
+        for node in lists.candidates().filter(|node| *node != me) {
+            suspect(
+                peers,
+                view,
+                node,
+                (Sign::Silence, due),
+                GatherReason::Unplugged,
+            );
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! A candidate that doesn't answer in time is excluded, until it does answer. This file has the one formula for that time.
+
+use core::time::Duration;
+
+use super::hearing::returned;
+use crate::detector::observation::View;
+use crate::detector::peers::{Candidate, Peers, Sign};
+use crate::tuning::DOUBT_FACTOR;
+use crate::{Instant, NodeId};
+
+/// Marks the candidates whose time has run out. Returns when the time of the next candidate does.
+pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<Instant> {
+    let limits = Limits::new(peers, view);
+    let mut next = None;
+    for (&node, candidate) in &mut peers.candidates {
+        let was_excluded = peers.all.get(&node).map_or(0, |peer| peer.exclusions);
+        match limits.deadline(view, node, candidate, was_excluded) {
+            Some(due) if due <= view.now => candidate.is_overdue = true,
+            Some(due) => next = Some(due.min(next.unwrap_or(due))),
+            None => {}
+        }
+    }
+    next
+}
+
+/// Returns how long a path between two members may be broken before one of them has to go.
+pub(super) fn path_timeout(view: &View<'_>) -> Duration {
+    let (deadlines, consensus) = (view.deadlines(), view.timing.consensus);
+    let fast = view
+        .timing
+        .suspect_timeout()
+        .map(|wait| deadlines.token() + deadlines.suspect(wait));
+    fast.map_or(consensus, |fast| fast.min(consensus))
+}
+
+/// The parts of the formula that are the same for all candidates.
+struct Limits {
+    /// The time for a suspect's answer; `None` if `detect_suspect_timeout` is 0.
+    suspect: Option<Duration>,
+    /// The token timeout.
+    token: Duration,
+    /// When the gather phase began.
+    began: Instant,
+    /// When the join list last grew.
+    grown: Instant,
+    /// When the token was due.
+    token_due: Instant,
+    /// Neither silence nor its signs exclude a node before this time.
+    earliest: Instant,
+    /// Totem's consensus timeout doesn't exclude a node before this time.
+    earliest_by_consensus: Instant,
+}
+
+impl Limits {
+    fn new(peers: &Peers, view: &View<'_>) -> Self {
+        let deadlines = view.deadlines();
+        let suspect = view
+            .modes
+            .configured
+            .suspect_timeout()
+            .map(|wait| deadlines.suspect(wait));
+        let has_answers = peers.candidates.values().any(|it| peers.has_answered(it));
+        let is_missing = |(node, it): &(&NodeId, &Candidate)| {
+            view.is_member(**node)
+                && !peers.has_answered(it)
+                && !matches!(it.suspicion, Some((Sign::Refusal, _)))
+        };
+        let misses_most =
+            peers.candidates.iter().filter(is_missing).count() * 2 > view.members.len();
+        let is_connected =
+            has_answers || peers.watched.values().any(|host| host.answered.is_some());
+        // If a node is connected but misses most members, the fault is more likely its own (Dadgar, Phillips and Currey, "Lifeguard").
+        let doubt = DOUBT_FACTOR * u32::from(misses_most && is_connected);
+        // After a pause, the answers still wait in the socket. After an outage, libknet only uses its end of a link again after
+        // about `consensus`.
+        let returned = returned(peers, view);
+        let after_return = |wait| returned.map_or(Instant::ZERO, |at| at + wait);
+        let links = if has_answers {
+            view.timing.consensus * 2
+        } else {
+            deadlines.answer()
+        };
+        Self {
+            suspect,
+            token: deadlines.token(),
+            began: peers.began,
+            grown: peers.grown,
+            token_due: peers.token_due,
+            earliest: (peers.began + suspect.unwrap_or_default() * doubt)
+                .max(after_return(deadlines.answer())),
+            earliest_by_consensus: after_return(links),
+        }
+    }
+
+    /// Returns when a candidate's time runs out, which the last `exclusions` rings were formed without.
+    fn deadline(
+        &self,
+        view: &View<'_>,
+        node: NodeId,
+        candidate: &Candidate,
+        exclusions: u32,
+    ) -> Option<Instant> {
+        let since = candidate
+            .unanswered_since()
+            .filter(|_| candidate.since.is_some() && !candidate.is_overdue)?;
+        let is_fast = view.timing.suspect_timeout().is_some();
+        let by_silence = self.suspect.and_then(|suspect| {
+            // A majority doesn't wait long for a node that it has done without. A patient ring only does for its first attempt.
+            let quiet_until = if view.has_majority() && exclusions > u32::from(!is_fast) {
+                since
+            } else if !is_fast {
+                return None;
+            } else if view.is_member(node) && candidate.answered < Some(self.began) {
+                self.token_due
+            } else {
+                since + self.token
+            };
+            Some((quiet_until + suspect).max(self.earliest))
+        });
+        let by_sign = candidate.suspicion.map(|(sign, due)| match sign {
+            Sign::Refusal | Sign::Exclusion => due,
+            Sign::Silence => due.max(self.earliest),
+        });
+        // corosync starts its consensus timeout again whenever it learns of another node.
+        let consensus = since.max(self.grown) + view.timing.consensus;
+        let by_consensus = self
+            .earliest_by_consensus
+            .clamp(consensus, consensus + view.timing.consensus * 2);
+        [by_silence, by_sign]
+            .into_iter()
+            .flatten()
+            .chain([by_consensus])
+            .min()
+    }
+}
