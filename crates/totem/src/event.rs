@@ -183,7 +183,7 @@ pub enum Event {
     /// The ring was formed without this node although it tries to join: it and some member do not hear each other. The next
     /// attempt is accepted after a pause, at most a token and a consensus timeout.
     Apart(NodeId),
-    /// This process was paused for a while; datagrams from that time are discarded.
+    /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
     /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),

@@ -29,8 +29,8 @@ const START: Duration = Duration::from_secs(10);
 
 impl Manager {
     /// Returns until when this node waits for other nodes while it is alone without quorum. Otherwise it would stop services and start
-    /// them again a moment later: those that a killed process left running, or all after a short interruption. With fencing, none starts
-    /// elsewhere before twice that time. Addresses don't wait: their leases expire.
+    /// them again a moment later: the services that a killed process left running, or all services after a short interruption. With
+    /// fencing, no service starts elsewhere before twice that time. Addresses don't wait: their leases expire.
     pub(super) fn join_deadline(&self) -> Option<Instant> {
         let is_alone =
             self.cx.members().len() < 2 && !self.cx.is_quorate() && self.leaving.is_none();
@@ -172,7 +172,8 @@ impl Manager {
 
     /// Handles a datagram from another manager. Returns false if the datagram isn't from a manager.
     ///
-    /// A member vouches until it installs a ring without the holder, however long that takes to form, or wants one.
+    /// A member vouches until it puts the holder into its failed list, or installs a ring without the holder, however long that ring
+    /// takes to form.
     pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
         let Some(datagram) = Datagram::decode(datagram) else {
             return false;

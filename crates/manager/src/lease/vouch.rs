@@ -25,7 +25,7 @@ const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
 /// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old for that.
 const RESERVE: Duration = Duration::from_millis(370);
 
-/// A request to vouch, or the answer to one.
+/// A holder's request that a member vouch for its leases, or the member's answer to that request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Datagram {
     is_answer: bool,

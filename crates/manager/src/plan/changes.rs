@@ -25,7 +25,7 @@ use crate::{Change, ChangeError, NodeId};
 /// Maximum number of changes waiting for an answer.
 const CHANGES_MAX: usize = 64;
 
-/// Sends the changes that callers on this node ask for, and makes those that the ring delivers.
+/// Sends the configuration changes that callers on this node ask for, and applies the changes that the ring delivers.
 pub(crate) struct ChangeHandler<'a> {
     /// This node, the time and the membership.
     pub(crate) cx: &'a Context,

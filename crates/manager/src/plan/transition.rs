@@ -247,7 +247,7 @@ impl TransitionHandler<'_> {
             self.planning.reported_overdue.clear();
         }
         if abandoned.is_none() && self.planning.unfinished.busy(self.cx).is_empty() {
-            // A later holder of a resource that no node has taken over doesn't succeed the old one.
+            // A later holder of a resource that no node has taken over doesn't succeed the resource's previous holder.
             self.shared.legacy.clear();
         }
     }

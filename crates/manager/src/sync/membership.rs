@@ -255,7 +255,8 @@ fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     )
 }
 
-/// Returns the installation whose configuration counts: that of most members, then one that is running, then the later one.
+/// Returns the installation whose configuration counts: the installation of most members, then an installation that is running, then
+/// the later installation.
 fn history(hellos: &BTreeMap<NodeId, Hello>) -> u64 {
     let support = |history: &u64| {
         let members = || hellos.values().filter(|hello| hello.history == *history);

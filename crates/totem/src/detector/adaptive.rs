@@ -173,8 +173,8 @@ impl Rules for Peers {
     fn is_interrupted_by(&self, view: &View<'_>, join: &Join) -> bool {
         let from = join.system_from;
         if self.stage == Stage::Forming {
-            // A candidate with other lists will drop the commit token, and one that is out of reach won't get it. corosync waits for
-            // the token timeout.
+            // A candidate with other lists will drop the commit token, and a candidate that doesn't hear its predecessor won't get the
+            // token. corosync waits for the token timeout in both cases.
             let is_blocking = !view.lists.equal(&join.proc_list, &join.failed_list)
                 || hearing::misses_predecessor(self, view, from);
             return from != view.me && view.lists.is_candidate(from) && is_blocking;

@@ -139,7 +139,7 @@ pub(crate) enum Observation<'a> {
     HoldCancel(&'a HoldCancel),
     /// A JOIN has arrived, in any phase.
     Join(&'a Join),
-    /// The ring has added the nodes of a JOIN to its join list, and gathers or is about to.
+    /// The ring has added the nodes of a JOIN to its join list, and gathers or is about to gather. This follows [`Observation::Join`].
     JoinMerged(&'a Join),
     /// A gather phase begins. The ring sends its JOIN once it has carried out the verdicts.
     Gather,

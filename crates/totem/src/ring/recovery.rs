@@ -205,7 +205,8 @@ impl Recovery {
         if !concerns(cx, &self.members, join) {
             return None;
         }
-        // Other members may have installed the ring, and their JOIN may overtake the token with which this node does so.
+        // Other members may have installed the ring, and their JOIN may overtake the token with which this node installs it.
+        // corosync, whose `visits_to_install` is 0, doesn't wait for that token.
         let wait = cx.timing.join.max(self.quickest * 2);
         let is_due = cx
             .evidence

@@ -1,6 +1,6 @@
 //! Of two candidates that don't hear each other, the one with the worse [`Rank`](crate::detector::peers::Rank) is excluded.
 //!
-//! Each node goes through the candidates in the order of their ranks, and keeps those that have a path to all that it has kept so far.
+//! Each node goes through the candidates in the order of their ranks, and keeps a candidate if it has a path to all candidates kept so far.
 //! The members of the first such clique hear each other's JOINs, so all of them compute that same clique, whomever else they hear.
 //! Sources: Suresh and others, "Stable and Consistent Membership at Scale with Rapid"; Ng and others, "Omni-Paxos".
 
