@@ -5,14 +5,7 @@
 
 use core::time::Duration;
 
-/// Up to this many nodes, a cluster is small.
-const SMALL_MAX: usize = 16;
-
-/// Time for each node before a silent link is checked. The ring waits two and a half times as long for a member.
-const GRACE: Duration = Duration::from_millis(5);
-
-/// Time for each node from a change of routes to its advertisement, at most.
-const CHANGE_DELAY: Duration = Duration::from_millis(50);
+use ringwright_totem::tuning::{BACKGROUND_INTERVAL, PING_INTERVAL, SETUP_INTERVAL, SMALL_CLUSTER};
 
 /// The size of a large cluster.
 #[derive(Clone, Copy, Debug)]
@@ -24,12 +17,13 @@ impl Crowd {
     /// Returns `None` for a small cluster.
     pub(crate) fn of(nodes: usize) -> Option<Self> {
         let count = u32::try_from(nodes).unwrap_or(u32::MAX);
-        (nodes > SMALL_MAX).then_some(Self { nodes: count })
+        (nodes > SMALL_CLUSTER).then_some(Self { nodes: count })
     }
 
-    /// Returns how long after a message its link is checked. Any message from the other end makes that needless.
+    /// Returns how long after a message its link is checked. Any message from the other end makes that needless. The ring waits
+    /// two and a half times as long for a member.
     pub(crate) fn grace(self) -> Duration {
-        GRACE * self.nodes
+        PING_INTERVAL * self.nodes
     }
 
     /// Returns the shortest time between two pings of a link.
@@ -39,13 +33,13 @@ impl Crowd {
 
     /// Returns the time between two advertisements without a change: a packet a second.
     pub(crate) fn routes_interval(self) -> Duration {
-        Duration::from_secs(self.nodes.into())
+        BACKGROUND_INTERVAL * self.nodes
     }
 
     /// Returns how long a change of routes waits for further ones, and for the ring to form. It differs with the node's `rank` in the
     /// nodelist, so that not all advertise at once.
     pub(crate) fn routes_delay(self, rank: usize) -> Duration {
         let rank = u32::try_from(rank).map_or(self.nodes, |rank| rank.min(self.nodes));
-        CHANGE_DELAY * self.nodes.midpoint(rank)
+        SETUP_INTERVAL * self.nodes.midpoint(rank)
     }
 }

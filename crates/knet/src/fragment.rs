@@ -6,6 +6,8 @@
 
 use alloc::vec::Vec;
 
+use ringwright_totem::tuning::REASSEMBLY_PATIENCE;
+
 use crate::MESSAGE_LEN_MAX;
 use crate::packet::Data;
 
@@ -15,9 +17,6 @@ const BYTES_MAX: usize = 32 * MESSAGE_LEN_MAX;
 
 /// 2⁶⁴ divided by the golden ratio. Its multiples have no period, which would favour the same place in each burst of copies.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
-
-/// If places are short, most messages give way when this many others have begun.
-const PATIENCE: u64 = 8;
 
 /// The patience is multiplied by four at most this often. Older messages expire with their sequence number.
 const LEVELS_MAX: u32 = 4;
@@ -113,7 +112,7 @@ impl Reassembly {
         let level = (self.begun.wrapping_mul(GOLDEN).leading_zeros() / 2).min(LEVELS_MAX);
         self.unfinished.push(Unfinished {
             seq: data.seq,
-            until: self.begun + PATIENCE * 4_u64.pow(level),
+            until: self.begun + REASSEMBLY_PATIENCE * 4_u64.pow(level),
             fragments: data.fragments,
             missing: data.fragments,
             arrived: [0; 4],

@@ -14,9 +14,9 @@
 //! Numbers are in network byte order. These bytes begin at offset 30 of the packet.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use ringwright_map::VecMap;
+use ringwright_totem::tuning::ADOPTION_TIME;
 use ringwright_totem::{Instant, NodeId};
 
 use crate::DropReason;
@@ -24,8 +24,6 @@ use crate::packet::PING_LEN;
 
 /// The offset of a badge: after a pong's number, for which a ping has zeros.
 const OFFSET: usize = PING_LEN + 4;
-/// A node without a cluster belongs to the first that answers it, until that cluster has been silent for this long.
-const ADOPTION_TIME: Duration = Duration::from_secs(10);
 
 /// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::Config::with_identity).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -7,52 +7,29 @@
 //!    a ping is unanswered for the timeout; the port is closed; other links answer while this one, with messages in flight, doesn't
 //! ```
 //!
-//! The times below are minimums. No ping is repeated before its answer is late by the measured round trip, and a silence takes several
+//! The times in `ringwright_totem::tuning` are minimums. No ping is repeated before its answer is late by the measured round trip, and a silence takes several
 //! unanswered pings, so both grow with a slow network or machine. Time in which this process didn't run isn't counted.
 
 use core::net::SocketAddr;
 use core::time::Duration;
 
 use ringwright_totem::ring::LinkHint;
+use ringwright_totem::tuning::{
+    BUSY_MESSAGES, CHECK_INTERVAL, DETOUR_SILENCE, IDLE_CHECK_INTERVAL, LOSSES_IN_A_ROW, MARGIN,
+    MTU_CHECK_INTERVAL, PING_INTERVAL, PROOF_PINGS, REPEATS, SCHEDULING_DELAY, SETUP_INTERVAL,
+};
 use ringwright_totem::{Instant, NodeId};
 
 use crate::Cause;
 use crate::config::LinkTiming;
 use crate::crowd::Crowd;
 use crate::fresh::Questions;
-use crate::mtu::{self, Discovery};
+use crate::mtu::Discovery;
 use crate::round_trip::RoundTrip;
 use crate::stats::LinkStats;
 
-/// Ping interval of a busy link if there is another path to the node.
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
-/// The same for a link that carries little more than an idle ring's token. The ping leaves with the next message, which saves a wakeup.
-const IDLE_CHECK_INTERVAL: Duration = Duration::from_millis(350);
-/// Messages between two pings that make a link busy.
-const BUSY: u32 = 4;
-/// First ping interval while an answer is missing and there is another path. It doubles, unless other links answer meanwhile.
-const FAST_PING_INTERVAL: Duration = Duration::from_millis(3);
-/// Number of fast pings before the interval grows again.
-const FAST_PINGS_MAX: u32 = 50;
-/// Silence after which a link is suspected, and messages also take another path.
-const SUSPECT_SILENCE: Duration = Duration::from_millis(20);
-/// Time without an answer on all links after which messages also take a detour over another member. Longer, since a busy node is silent
-/// as well.
-const DETOUR_SILENCE: Duration = Duration::from_millis(100);
-/// Unanswered pings before a link is suspected.
-const SUSPECT_PINGS: u32 = 4;
-/// Number of answers on other links after which a silent one is declared down.
-const EVIDENCE: u32 = 12;
-/// Slower answers are no evidence: the node, or this one, may have been paused.
-const PROMPT_LATENCY: Duration = Duration::from_millis(15);
-/// A lost ping is repeated after this fraction of the ping interval, so that packet loss alone brings no link down.
-const REPEAT_PART: u32 = 16;
-/// Longest ping interval of a link that is coming up, while no other one works: a long token timeout needn't delay a node that starts.
-const RISING_INTERVAL: Duration = Duration::from_millis(60);
 /// Number of ping timeouts for which a link that fell silent is missed. libknet keeps a new link up for that long.
 const MISSED_TIMEOUTS: u32 = 10;
-/// Number of ping timeouts without a report of a closed port, after a false one, before the next is checked.
-const DEAF_TIMEOUTS: u32 = 2;
 
 /// The availability of other paths to a node, apart from one link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -178,9 +155,9 @@ impl Link {
         self.round_trip.limit().min(self.timing.ping_timeout / 4)
     }
 
-    /// Returns true if an answer was as quick as usual.
+    /// Returns true if an answer was as quick as usual. A slower answer is no evidence: the node, or this node, may have been paused.
     pub(crate) fn is_prompt(&self, latency: Duration) -> bool {
-        latency <= PROMPT_LATENCY.max(self.stats.latency.mean * 2)
+        latency <= SCHEDULING_DELAY.max(self.stats.latency.mean * 2)
     }
 
     /// Returns when the next ping is due.
@@ -194,13 +171,13 @@ impl Link {
             return if pinged < half { half } else { until };
         }
         let interval = self.timing.ping_interval;
-        let repeat = interval / REPEAT_PART;
+        let repeat = interval / REPEATS;
         let is_redundant = redundancy == Redundancy::Redundant;
         let is_idle_due = self
             .carried
             .is_some_and(|at| at >= pinged + IDLE_CHECK_INTERVAL);
         let wait = match (self.is_up, self.unanswered) {
-            (true, 0) if is_redundant && self.load >= BUSY => {
+            (true, 0) if is_redundant && self.load >= BUSY_MESSAGES => {
                 self.check_after(pinged, CHECK_INTERVAL)
             }
             (true, 0) if is_redundant && is_idle_due => {
@@ -213,7 +190,8 @@ impl Link {
             (true, _) => repeat,
             // A link that failed beside working ones must prove itself for longer.
             (false, _) if redundancy != Redundancy::Unreachable => interval,
-            (false, _) if self.heard >= pinged && !self.is_ready() => repeat.min(RISING_INTERVAL),
+            // A long token timeout needn't delay a node that starts.
+            (false, _) if self.heard >= pinged && !self.is_ready() => repeat.min(SETUP_INTERVAL),
             (false, _) if self.heard >= pinged || self.is_missed(pinged) => repeat,
             (false, _) => interval,
         };
@@ -232,7 +210,7 @@ impl Link {
             (None, _) | (_, Need::Urgent) => usual,
             (Some(crowd), Need::Since(since)) => {
                 // Under overload, the node's own message is as late as its answers. Pings would only add to the load.
-                let grace = crowd.grace().max(self.patience() * 4);
+                let grace = crowd.grace().max(self.patience() * MARGIN);
                 usual.max(since + grace - pinged)
             }
             (Some(_), Need::None) => self.timing.ping_interval,
@@ -242,22 +220,23 @@ impl Link {
     /// Returns the time between two checks that the path still carries its MTU.
     pub(crate) fn mtu_check_interval(&self) -> Duration {
         let large = self.crowd.map(|_| self.timing.ping_timeout);
-        mtu::CHECK_INTERVAL.max(large.unwrap_or_default())
+        MTU_CHECK_INTERVAL.max(large.unwrap_or_default())
     }
 
     /// Returns the time between an unanswered ping and the next: as long as the silence so far, or until it becomes significant.
     fn retry_after(&self, pinged: Instant) -> Duration {
-        if self.evidence > 0 && self.unanswered <= FAST_PINGS_MAX {
-            return FAST_PING_INTERVAL;
+        // While other links answer, keep pinging quickly until their answers prove that this link is dead.
+        if self.evidence > 0 && self.unanswered <= PROOF_PINGS * MARGIN {
+            return PING_INTERVAL;
         }
         let since = self.unanswered_since;
         let marks = [
-            self.heard.max(since) + SUSPECT_SILENCE,
+            self.heard.max(since) + CHECK_INTERVAL,
             since + DETOUR_SILENCE,
         ];
         let ahead = marks.into_iter().filter(|&mark| mark > pinged);
         let wait = ahead.fold(pinged - since, |wait, mark| wait.min(mark - pinged));
-        wait.max(FAST_PING_INTERVAL)
+        wait.max(PING_INTERVAL)
     }
 
     /// Returns when the link goes down unless a pong arrives.
@@ -364,7 +343,8 @@ impl Link {
     }
 
     fn turn_deaf(&mut self, now: Instant) {
-        self.deaf_until = now + self.timing.ping_timeout * DEAF_TIMEOUTS;
+        // By corosync's defaults this is `token`, for which the ring also ignores refusals after a wrong one.
+        self.deaf_until = now + self.timing.ping_timeout * self.timing.pong_count.max(2);
     }
 
     /// The node has restarted, which explains the reports of a closed port.
@@ -451,7 +431,7 @@ impl Link {
     /// The path may be broken: pings the link like a busy one.
     pub(crate) fn check_soon(&mut self, now: Instant) {
         self.carried = Some(now);
-        self.load = self.load.max(BUSY);
+        self.load = self.load.max(BUSY_MESSAGES);
         self.need = Need::Urgent;
     }
 
@@ -462,7 +442,7 @@ impl Link {
 
     /// Returns true if messages should also take another link: nothing arrives, or pings have been unanswered for long.
     pub(crate) fn is_suspect(&self, now: Instant) -> bool {
-        let is_quiet = now - self.heard.max(self.unanswered_since) >= SUSPECT_SILENCE;
+        let is_quiet = now - self.heard.max(self.unanswered_since) >= CHECK_INTERVAL;
         self.is_failing() && (is_quiet || self.is_silent(now))
     }
 
@@ -473,7 +453,7 @@ impl Link {
 
     /// Returns true if several pings in a row are unanswered.
     pub(crate) fn is_failing(&self) -> bool {
-        self.unanswered >= SUSPECT_PINGS
+        self.unanswered >= LOSSES_IN_A_ROW.into()
     }
 
     /// Returns true if pings have been unanswered for this long.
@@ -486,6 +466,6 @@ impl Link {
         if self.is_up && self.is_suspect(now) {
             self.evidence += 1;
         }
-        self.evidence >= EVIDENCE
+        self.evidence >= PROOF_PINGS
     }
 }

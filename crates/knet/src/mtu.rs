@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use ringwright_totem::Instant;
+use ringwright_totem::tuning::{LOSSES_IN_A_ROW, SETUP_INTERVAL};
 
 use crate::crypto::Suite;
 use crate::packet::PING_LEN;
@@ -16,14 +17,8 @@ const HEADERS_V6: usize = 48;
 const DATAGRAM_MIN: usize = 508;
 /// Common MTUs, tried first. Between them, the search bisects.
 const COMMON: [u16; 7] = [9000, 1500, 1492, 1450, 1420, 1400, 1280];
-/// The search ends when it could gain at most this many bytes.
+/// The search ends when it could gain at most this many bytes: a block of AES, by which encrypted probes differ.
 const PRECISION: u16 = 16;
-/// Unanswered probes before a size is considered too long.
-const ATTEMPTS: u8 = 4;
-/// Minimum time to wait for a reply.
-const WAIT_MIN: Duration = Duration::from_millis(50);
-/// Time between two checks that the path still carries the known MTU.
-pub(crate) const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Returns how many bytes of a message fit into a packet on a path that carries IP packets of `size` bytes: what
 /// `corosync-cfgtool -n` calls the MTU.
@@ -115,7 +110,7 @@ impl Discovery {
             return None;
         }
         if let Some(trial) = &mut self.trial {
-            if trial.attempts < ATTEMPTS {
+            if trial.attempts < LOSSES_IN_A_ROW {
                 trial.attempts += 1;
                 // A size that got through before is more likely late than lost.
                 let doublings = if trial.aim <= self.good {
@@ -123,11 +118,11 @@ impl Discovery {
                 } else {
                     0
                 };
-                self.next_trial = now + wait.max(WAIT_MIN) * (1 << doublings);
+                self.next_trial = now + wait.max(SETUP_INTERVAL) * (1 << doublings);
                 return Some(trial.aim);
             }
             if answered <= trial.since {
-                self.next_trial = now + wait.max(WAIT_MIN) * 4;
+                self.next_trial = now + wait.max(SETUP_INTERVAL) * 4;
                 return Some(trial.aim);
             }
             let aim = trial.aim;
@@ -153,7 +148,7 @@ impl Discovery {
             attempts: 1,
             since: now,
         });
-        self.next_trial = now + wait.max(WAIT_MIN);
+        self.next_trial = now + wait.max(SETUP_INTERVAL);
         Some(aim)
     }
 
@@ -255,12 +250,17 @@ mod tests {
     ) -> Duration {
         let (mut now, wait) = (start, Duration::from_millis(1));
         loop {
-            let aim = path.poll(now, now, wait, (CHECK_INTERVAL, Duration::from_secs(30)));
+            let aim = path.poll(
+                now,
+                now,
+                wait,
+                (MTU_CHECK_INTERVAL, Duration::from_secs(30)),
+            );
             match (aim, host_mtu) {
                 (Some(aim), Some(mtu)) if aim > mtu => path.limit(now, mtu),
                 (Some(aim), _) => {
                     path.sent(aim);
-                    assert!(aim > carries || path.reply(now, aim, CHECK_INTERVAL));
+                    assert!(aim > carries || path.reply(now, aim, MTU_CHECK_INTERVAL));
                 }
                 (None, _) if !path.searching && path.trial.is_none() => return now - start,
                 (None, _) => {}
@@ -294,7 +294,7 @@ mod tests {
             next,
             next,
             Duration::ZERO,
-            (CHECK_INTERVAL, Duration::from_secs(30)),
+            (MTU_CHECK_INTERVAL, Duration::from_secs(30)),
         );
         assert_eq!(aim, Some(1500));
         search(&mut path, next, 1400, Some(1500));

@@ -3,9 +3,9 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::net::IpAddr;
-use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_totem::tuning::QUIET_INTERVAL;
 use ringwright_totem::wire::Arena;
 use ringwright_totem::{Instant, NodeId};
 
@@ -16,9 +16,6 @@ use crate::mtu;
 use crate::packet::{Body, Data, HEADER_LEN, Packet, Ping, Probe, REPLY_LEN};
 use crate::stats::{PacketType, Stats};
 use crate::{DropReason, Event, Output};
-
-/// Minimum time between two reports of datagrams dropped for the same reason.
-const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The queue of outputs, and the state needed to build packets.
 #[derive(Debug)]
@@ -154,7 +151,7 @@ impl Outbox {
         let count = &mut self.stats.dropped[reason.index()];
         *count += 1;
         let (reported, before) = &mut self.reports[reason.index()];
-        if reported.is_none_or(|reported| now - reported >= REPORT_INTERVAL) {
+        if reported.is_none_or(|reported| now - reported >= QUIET_INTERVAL) {
             let since = *count - *before;
             (*reported, *before) = (Some(now), *count);
             self.event(Event::Dropped {

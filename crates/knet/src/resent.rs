@@ -8,19 +8,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
+use ringwright_totem::tuning::{COPIES_MIN, FRAGMENTS_MIN};
 use ringwright_totem::wire::{Frame, MCAST_HEADER_LEN};
 
 use crate::seen::WINDOW;
 
-/// Shorter messages soon arrive whole.
-const FRAGMENTS_MIN: usize = 4;
-
 /// Long messages that are remembered: more than a token can request.
 const MESSAGES_MAX: usize = 64;
-
-/// The number changes after this many copies, and again whenever their count has doubled. A receiver that has dropped the message needs
-/// a new number, while one behind a short queue needs many copies with the same.
-const COPIES_MIN: u16 = 32;
 
 /// Retransmissions that share a number, and the `payload` of each fragment.
 #[derive(Debug)]
@@ -46,6 +40,7 @@ impl Resent {
         };
         let index = self.0.iter().position(|(known, _)| known == head);
         let known = index.and_then(|index| self.0.remove(index));
+        // The number changes after `COPIES_MIN` copies, and again whenever their count has doubled.
         let goes_on = |it: &Copies| {
             (it.count < COPIES_MIN || !it.count.is_power_of_two())
                 && fresh.wrapping_sub(it.number) < u32::from(WINDOW / 4)

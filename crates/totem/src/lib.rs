@@ -65,7 +65,8 @@ pub mod ring;
 pub mod sync;
 mod time;
 mod timing;
-mod tuning;
+#[doc(hidden)]
+pub mod tuning;
 #[doc(hidden)]
 pub mod wire;
 

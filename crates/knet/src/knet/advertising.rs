@@ -1,8 +1,8 @@
 //! Each ringwright member tells its neighbours which nodes it reaches, and over how many hops. libknet ignores such packets.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
+use ringwright_totem::tuning::{BACKGROUND_INTERVAL, MARGIN, PING_INTERVAL};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
@@ -13,15 +13,8 @@ use crate::host::Host;
 use crate::outbox::number;
 use crate::packet::{Body, Route, Routes};
 
-/// Time between two advertisements in a small cluster.
-const ROUTES_INTERVAL: Duration = Duration::from_secs(1);
-/// There, changes are advertised at once, but only after this time for each peer since the last advertisement. Otherwise each link that
-/// comes up in a starting cluster would cost a packet to every node.
-const ROUTES_PAUSE: Duration = Duration::from_millis(2);
 /// Maximum number of routes in a packet, which then fits every path.
 const ROUTES_MAX: usize = 64;
-/// A detour is reported after this time: at first, a dead node seems reachable over members that haven't noticed its death yet.
-const REPORT_DELAY: Duration = Duration::from_secs(3);
 
 impl Knet {
     pub(super) fn advertise_soon(&mut self, now: Instant) {
@@ -29,7 +22,8 @@ impl Knet {
             now + crowd.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
         } else {
             let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
-            now.max(self.last_routes + ROUTES_PAUSE * peers)
+            // Without a pause, each link that comes up in a starting cluster would cost a packet to every node.
+            now.max(self.last_routes + PING_INTERVAL * peers)
         };
         self.next_routes = self.next_routes.min(soon);
         self.wake = self.wake.min(soon);
@@ -53,15 +47,17 @@ impl Knet {
         }
         let crowd = self.config.crowd();
         let is_due = now >= self.next_routes;
-        self.next_review = now + ROUTES_INTERVAL;
+        self.next_review = now + BACKGROUND_INTERVAL;
         if is_due {
             self.last_routes = now;
-            self.next_routes = now + crowd.map_or(ROUTES_INTERVAL, Crowd::routes_interval);
+            self.next_routes = now + crowd.map_or(BACKGROUND_INTERVAL, Crowd::routes_interval);
         }
         let withdrawal = crowd.map(|crowd| crowd.routes_delay(self.hosts.len()));
         for index in 0..self.hosts.len() {
             let (reach, since) = self.hosts[index].reach;
-            let is_settled = now - since >= REPORT_DELAY + withdrawal.unwrap_or_default();
+            // At first, a dead node seems reachable over members that haven't noticed its death yet.
+            let is_settled =
+                now - since >= BACKGROUND_INTERVAL * MARGIN + withdrawal.unwrap_or_default();
             if is_settled && reach != self.hosts[index].reported {
                 report(&mut self.outbox, &mut self.hosts[index]);
             }

@@ -3,22 +3,13 @@
 //!
 //! Without the answer, the ring would take a broken path for a dead host, before an idle link is found to be silent.
 
-use core::time::Duration;
-
+use ringwright_totem::tuning::{CHECK_INTERVAL, DETOUR_SILENCE, QUEUE_FACTOR, SCHEDULING_DELAY};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Knet;
-use crate::link::CHECK_INTERVAL;
 use crate::packet::{Body, Data, RelayedPing};
 use crate::policy::LinkSet;
 use crate::{DropReason, Output, Rejected};
-
-/// The ring pings a host again within this time only if it hasn't answered.
-const REPEAT_MAX: Duration = Duration::from_millis(20);
-/// Silence after which a path counts as broken: the ring would have excluded a dead host by then. A large one takes longer.
-const BROKEN_SILENCE: Duration = Duration::from_secs(1);
-/// The longest message takes this long at 50 Mbit/s.
-const TRICKLE: Duration = Duration::from_millis(10);
 
 impl Knet {
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
@@ -27,12 +18,14 @@ impl Knet {
             .config
             .crowd()
             .map(|crowd| crowd.routes_delay(self.hosts.len()));
-        let broken = BROKEN_SILENCE + crowd.unwrap_or_default();
+        // By then the ring would have excluded a dead host, even behind a queue. A large ring takes longer.
+        let broken = DETOUR_SILENCE * QUEUE_FACTOR + crowd.unwrap_or_default();
         let relay = self.hosts[index].detour.and_then(|(id, _)| self.find(id));
         let relay_answers = relay.is_some_and(|relay| !self.hosts[relay].is_silent(now));
         let host = &mut self.hosts[index];
         let before = host.checked.replace(now);
-        let is_repeated = before.is_some_and(|before| now - before <= REPEAT_MAX);
+        // The ring only pings a host again so soon if the host hasn't answered.
+        let is_repeated = before.is_some_and(|before| now - before <= CHECK_INTERVAL);
         // The answer waits behind a long message, of which the ring sees nothing until it is whole.
         let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
         let has_route =
@@ -56,7 +49,7 @@ impl Knet {
         }
         let host = &mut self.hosts[index];
         if let Some((_, since)) = host.arriving.filter(|(seq, _)| *seq == data.seq) {
-            if now < since + TRICKLE {
+            if now < since + SCHEDULING_DELAY {
                 return;
             }
             self.outbox.outputs.push_back(Output::Trickling(host.id));

@@ -3,14 +3,12 @@
 use core::time::Duration;
 
 use ringwright_totem::Instant;
+use ringwright_totem::tuning::SCHEDULING_DELAY;
 
 use super::Knet;
 use crate::hosts::Outlook;
 use crate::link::{Link, Redundancy};
 use crate::{Cause, Config};
-
-/// A timer that is this late shows that the process was paused.
-const PAUSE: Duration = Duration::from_millis(10);
 
 /// Returns true if the path's MTU is discovered, and the node answers.
 fn is_measured(config: &Config, link: &Link) -> bool {
@@ -23,7 +21,7 @@ impl Knet {
             return;
         }
         let late = now - self.wake;
-        if late >= PAUSE {
+        if late >= SCHEDULING_DELAY {
             let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
             links.for_each(|link| link.on_pause(now, late));
         }

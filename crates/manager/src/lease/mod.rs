@@ -19,9 +19,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
+use ringwright_totem::tuning::{GRAIN, REPEATS};
 use serde::{Deserialize, Serialize};
 
-use self::timers::{GRAIN, RENEWALS};
 use crate::{Instant, RingId};
 
 /// Returns how long other nodes wait after the last evidence of a holder with this lease. Both clocks may be off by 1 %, so
@@ -49,7 +49,7 @@ impl Held {
         // Compare with the end that the executor has confirmed, since it may not have carried out a request.
         let lengthens = self
             .until
-            .is_none_or(|old| until > old + lease / (2 * RENEWALS));
+            .is_none_or(|old| until > old + lease / (2 * REPEATS));
         let shortens = !self.starting && self.asked > Some(until) && until > now + lease / 2;
         !self.renewing && (lengthens && until > now || shortens)
     }
@@ -238,7 +238,7 @@ impl Leases {
     /// Returns when leases may be renewed again: at once if their length has changed.
     fn renew_at(&self, lease: Duration) -> Instant {
         let last = self.renewed_at.filter(|(_, length)| *length == lease);
-        last.map_or(Instant::ZERO, |(at, _)| at + lease / RENEWALS)
+        last.map_or(Instant::ZERO, |(at, _)| at + lease / REPEATS)
     }
 
     /// A renewal ended. `until` is `None` if it failed.

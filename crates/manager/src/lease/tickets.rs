@@ -5,9 +5,10 @@
 //! `docs/internals/invariants.md` says why a recorded request or proof is then of no use.
 
 use alloc::collections::BTreeMap;
-use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
+
+use ringwright_totem::tuning::QUIET_INTERVAL;
 
 use super::Leases;
 use crate::io::Output;
@@ -17,10 +18,6 @@ use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
 use crate::{Instant, NodeId};
-
-/// A holder replaces its ticket this often, because its kernel shows the ticket to whoever saves the firewall's rules. Each new
-/// ticket changes those rules, which makes other programs on the host read them again.
-const LIFETIME: Duration = Duration::from_mins(1);
 
 /// This node's ticket, and those of the others.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -94,7 +91,9 @@ impl Tickets {
         let ticket = self
             .is_needed(cx, leases)
             .then_some(Ticket { secret, serial });
-        self.due = ticket.map(|_| cx.now + LIFETIME);
+        // The kernel shows a ticket to whoever saves the firewall's rules, so the holder replaces it. Each new ticket changes those rules,
+        // which makes other programs on the host read them again.
+        self.due = ticket.map(|_| cx.now + QUIET_INTERVAL);
         out.push(Output::Ticket(ticket));
         out.send(&Message::Ticket(ticket));
     }

@@ -4,28 +4,14 @@ use core::time::Duration;
 
 use ringwright_totem::ring::Conditions;
 use ringwright_totem::ring::timing::Timing;
+use ringwright_totem::tuning::{
+    CHANGE_ROTATIONS, GRAIN, LEASE_EXTENSION_MAX, MARGIN, REPEATS, VOUCH_REQUESTS,
+};
 use serde::{Deserialize, Serialize};
 
 /// Minimum configurable lease where kernels count lifetimes in whole seconds. A single late renewal must not lose
 /// the resource. If all members end leases exactly, their default lease may be shorter.
 pub const LEASE_MIN: Duration = Duration::from_secs(3);
-
-/// Maximum error of an executor's clocks and timers, besides drift.
-pub(crate) const GRAIN: Duration = Duration::from_millis(50);
-
-/// Number of renewals per lease.
-pub(crate) const RENEWALS: u32 = 16;
-
-/// The most vouch requests per lease: while the token is missing, a holder sends a request after each eighth of a lease.
-pub(crate) const VOUCH_REQUESTS: u32 = 8;
-
-/// What the limit leaves for a slow network, beyond the lease of a patient ring.
-const SLOW_MAX: Duration = Duration::from_secs(2);
-
-/// Delays, as in [`Conditions::delay`], that a lease has to outlast: the age of its evidence and a vouch request, or without vouchers,
-/// the rotations that form and synchronise a ring.
-const DELAYS_VOUCHED: u32 = 4;
-const DELAYS_UNVOUCHED: u32 = 20;
 
 /// The lengths that follow from the timers.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -57,10 +43,10 @@ impl Lengths {
             Duration::from_secs(lease.as_secs() + started).max(LEASE_MIN)
         };
         let kept = timing.outage() + forming;
-        let fast = for_kernel(kept + timing.rest().max(kept / (RENEWALS - 1)));
+        let fast = for_kernel(kept + timing.rest().max(kept / (REPEATS - 1)));
         let kept = timing.token() + timing.consensus() + forming;
-        let patient = |rest| kept + kept / (RENEWALS - 1) + rest;
-        let limit = for_kernel(patient(timing.hold()) + SLOW_MAX);
+        let patient = |rest| kept + kept / (REPEATS - 1) + rest;
+        let limit = for_kernel(patient(timing.hold()) + LEASE_EXTENSION_MAX);
         // An idle ring's evidence, up to two rests old, must not be older than half of a lease.
         let kept = detection.suspect_timeout + forming;
         let brief = (kept + kept / (VOUCH_REQUESTS - 1)).max(timing.rest() * 9 / 2);
@@ -77,11 +63,12 @@ impl Lengths {
     /// Returns the length for a ring in these conditions. It grows in steps, so that it rarely has to be announced.
     pub(crate) fn needed(&self, conditions: Conditions, is_vouched: bool) -> Duration {
         let brief = self.brief.filter(|_| is_vouched && !conditions.is_patient);
+        // A lease has to outlast the age of its evidence and a request for vouchers, or without vouchers, a change of the ring.
         let (length, delays) = match brief {
-            Some(brief) => (brief, DELAYS_VOUCHED),
-            None if conditions.has_corosync => (self.with_corosync, DELAYS_UNVOUCHED),
-            None if conditions.is_patient => (self.patient, DELAYS_UNVOUCHED),
-            None => (self.fast, DELAYS_UNVOUCHED),
+            Some(brief) => (brief, MARGIN),
+            None if conditions.has_corosync => (self.with_corosync, CHANGE_ROTATIONS),
+            None if conditions.is_patient => (self.patient, CHANGE_ROTATIONS),
+            None => (self.fast, CHANGE_ROTATIONS),
         };
         let slow = conditions.delay * delays;
         let steps = u32::try_from(slow.as_nanos() / (GRAIN * 4).as_nanos()).unwrap_or(u32::MAX);

@@ -13,17 +13,15 @@ use core::time::Duration;
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
+use ringwright_totem::tuning::{LEASE_RESERVE, VOUCH_REQUESTS};
+
 use super::Leases;
 use super::others::Others;
-use super::timers::VOUCH_REQUESTS;
 use crate::sync::context::Context;
 use crate::{Instant, NodeId, RingId, codec};
 
 /// Starts each datagram. No frame of corosync starts with it.
 const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
-/// A holder asks for vouchers while at least this much of its lease is left. The lease then outlasts a round trip that suddenly takes
-/// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old for that.
-const RESERVE: Duration = Duration::from_millis(370);
 
 /// A holder's request that a member vouch for its leases, or the member's answer to that request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,7 +193,7 @@ impl Vouching {
         let last = leases.until(Duration::ZERO).filter(|_| asks)?;
         let asked = self.requests.back().map(|it| it.asked);
         let again = asked.unwrap_or_default() + lease / VOUCH_REQUESTS;
-        let reserve = last + lease.saturating_sub(RESERVE);
+        let reserve = last + lease.saturating_sub(LEASE_RESERVE);
         let first = token_overdue_at(leases, lease).min(reserve);
         Some(first.max(again)).filter(|at| *at < last + lease)
     }

@@ -35,7 +35,7 @@ pub enum LinkHint {
 
 impl LinkHint {
     /// The least time for which a transport checks a refusal. It counts towards the wait for the node's JOIN.
-    pub const CHECK_TIME: Duration = Duration::from_millis(25);
+    pub const CHECK_TIME: Duration = crate::tuning::REFUSAL_CHECK;
 }
 
 /// Destination of a datagram.

@@ -6,7 +6,7 @@ use super::estimator::Estimator;
 use crate::Instant;
 use crate::timing::Timing;
 use crate::tuning::{
-    AGREED_FACTOR, DOUBLINGS_MAX, JOIN_REPEATS_MIN, LONG_MEMORY, MARGIN, PAUSE_MIN, WINDOW_MAX,
+    AGREED_FACTOR, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PAUSE_MIN, REPEATS, WINDOW_MAX,
 };
 
 /// The measurements that concern no single peer. They outlast changes of the ring.
@@ -126,7 +126,7 @@ impl Deadlines<'_> {
         } = *self.timing;
         (join * self.size)
             .max(self.overload())
-            .min(consensus / JOIN_REPEATS_MIN)
+            .min(consensus / REPEATS)
             .max(join)
     }
 

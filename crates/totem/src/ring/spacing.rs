@@ -9,11 +9,8 @@ use core::time::Duration;
 use super::Target;
 use super::context::Context;
 use super::timers::Timer;
-use crate::tuning::AGREED_FACTOR;
+use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, REPEATS};
 use crate::wire::Join;
-
-/// Changes of the lists are sent at most this often between two repetitions.
-const CHANGES_MAX: u32 = 8;
 
 impl Context {
     /// Sends the current JOIN: now, or with all further changes until the last one is old enough, or after the random delay that
@@ -80,7 +77,11 @@ impl Context {
     /// Returns when to resend a token that was first sent `waited` ago. Early repetitions make up for losses; a long silence has
     /// another reason, above all in a large ring, where every node would repeat itself during each slow rotation.
     pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
-        let part = if self.deadlines().is_large() { 2 } else { 16 };
+        let part = if self.deadlines().is_large() {
+            2
+        } else {
+            REPEATS
+        };
         (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
     }
 }

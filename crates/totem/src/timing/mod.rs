@@ -230,7 +230,7 @@ impl Timing {
             packet_min: 0,
             visits_to_install: 2,
             repeats_join_in_commit: true,
-            candidates_per_step: 16,
+            candidates_per_step: crate::tuning::SMALL_CLUSTER,
             heartbeat_failures_allowed: value(keys.heartbeat_failures_allowed),
             max_network_delay: ms(max_network_delay),
             cancel_token_hold_on_retransmit: keys.cancel_token_hold_on_retransmit == Some(true),

@@ -17,7 +17,8 @@ use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::{Host, Peer, Peers, Sign};
 use crate::event::GatherReason;
 use crate::tuning::{
-    DOUBLINGS_MAX, MARGIN, PING_INTERVAL, QUEUE_FACTOR, SUCCESSORS, TRIAL_BURST, TRIAL_PAUSE,
+    BACKGROUND_INTERVAL, DOUBLINGS_MAX, MARGIN, PING_INTERVAL, PROOF_PINGS, QUEUE_FACTOR,
+    SUCCESSORS,
 };
 use crate::wire::Extension;
 use crate::{Instant, NodeId};
@@ -77,7 +78,7 @@ fn note_answer(all: &mut VecMap<NodeId, Peer>, node: NodeId, asked: Instant, now
 
 /// Returns the number of pings with which a host has to be tried now.
 fn trial(host: &mut Host, now: Instant) -> u32 {
-    let pause = TRIAL_PAUSE * (1 << host.failed_bursts.min(DOUBLINGS_MAX));
+    let pause = BACKGROUND_INTERVAL * (1 << host.failed_bursts.min(DOUBLINGS_MAX));
     if host.tried.is_some_and(|at| now < at + pause) {
         return 0;
     }
@@ -85,7 +86,7 @@ fn trial(host: &mut Host, now: Instant) -> u32 {
         host.failed_bursts += u32::from(!host.is_trusted);
         host.is_trusted = false;
     }
-    let pings = if host.is_trusted { 1 } else { TRIAL_BURST };
+    let pings = if host.is_trusted { 1 } else { PROOF_PINGS };
     // A fifth of a burst may be lost by chance.
     (host.tried, host.answers_owed) = (Some(now), pings - pings / 5);
     pings

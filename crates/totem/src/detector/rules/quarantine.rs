@@ -6,7 +6,7 @@
 use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
 use crate::event::Event;
-use crate::tuning::{DOUBLINGS_MAX, MARGIN, QUARANTINE_ROTATIONS};
+use crate::tuning::{CHANGE_ROTATIONS, DOUBLINGS_MAX, MARGIN};
 use crate::{Instant, NodeId};
 
 /// Counts the exclusions from a new ring, and sets the quarantines.
@@ -26,7 +26,7 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
     } else {
         suspect * MARGIN
     };
-    let shortest = (suspect * MARGIN).max(view.pace.delay(now) * QUARANTINE_ROTATIONS);
+    let shortest = (suspect * MARGIN).max(view.pace.delay(now) * CHANGE_ROTATIONS * 2);
     for &node in view.lists.failed() {
         let proposal = peers
             .candidates

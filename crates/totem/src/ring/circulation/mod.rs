@@ -14,11 +14,9 @@ use super::timers::Timer;
 use super::window::{Insert, WINDOW_MAX, Window};
 use crate::detector::Observation;
 use crate::event::Event;
+use crate::tuning::REQUESTS_RESENT;
 use crate::wire::{ENCAPSULATED, Extension, Floor, Frame, RTR_MAX, RetransmitRequest, Token};
 use crate::{Instant, NodeId};
-
-/// A token that is resent keeps this many of its requests.
-const REQUESTS_RESENT: usize = 8;
 
 /// State kept between two token visits.
 #[derive(Debug, Default)]

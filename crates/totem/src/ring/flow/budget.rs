@@ -7,26 +7,14 @@
 use core::time::Duration;
 
 use super::length::PACKET_MIN;
-
-/// A rotation may always carry this many bytes, and so may the first of a ring.
-const BYTES_MIN: usize = 16 << 10;
+use crate::tuning::{BYTE_TIME_MAX, MARGIN, PROBE_AFTER, PROBE_PERIOD, ROTATION_BYTES_MIN};
 
 /// Fewer bytes say more about the distance than about the rate.
-const BUSY_MIN: usize = BYTES_MIN / 2;
+const BUSY_MIN: usize = ROTATION_BYTES_MIN / 2;
 
-/// No link is expected to be narrower than 500 kbit/s. Any further delay counts as distance, so a narrower link is given more
-/// than it can carry. An uplink that several paths share needs that rate for each.
-const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
-
-/// A rotation only shows that so many times its bytes would fit.
-const GROWTH_MAX: usize = 4;
-
-/// Under steady load, a distance that has grown looks like a narrow link. So after `PROBE_AFTER` rotations that few bytes seem to have
-/// slowed, members send nothing in the first `PROBE_LENGTH` of every `PROBE_PERIOD`. All then see three empty ones (Cardwell and
-/// others, "BBR", 2016).
-const PROBE_AFTER: u32 = 8;
+/// The rotations in which members send nothing, to measure the distance anew. Each member then sees the three empty rotations that
+/// replace its `light` and `previous`.
 const PROBE_LENGTH: u32 = 4;
-const PROBE_PERIOD: u32 = 32;
 
 /// The load and the time between two visits of the token.
 #[derive(Clone, Copy, Debug, Default)]
@@ -77,7 +65,7 @@ impl Budget {
         let queued = (previous.length + length).saturating_sub(distance * 2);
         if load >= BUSY_MIN {
             let fits = load as u128 * target.as_micros() / queued.as_micros().max(1);
-            let most = load.saturating_mul(GROWTH_MAX);
+            let most = load.saturating_mul(MARGIN as usize);
             let fits = usize::try_from(fits).map_or(most, |fits| fits.min(most));
             let is_late = queued > target + previous.rest + rest;
             self.capacity = if is_late {
@@ -89,14 +77,15 @@ impl Budget {
         if rest.is_zero() {
             self.note_distance(length, load.max(carried));
         }
-        let is_pinched = (BUSY_MIN..BYTES_MIN * GROWTH_MAX).contains(&load.max(carried))
+        let is_pinched = (BUSY_MIN..ROTATION_BYTES_MIN * MARGIN as usize)
+            .contains(&load.max(carried))
             && queued > target / 4 + previous.rest + rest;
         self.pinched = if is_pinched {
             self.pinched.saturating_add(1)
         } else {
             0
         };
-        let capacity = self.capacity.max(BYTES_MIN);
+        let capacity = self.capacity.max(ROTATION_BYTES_MIN);
         let left = capacity.saturating_sub(carried);
         // Members that take the network for wider would otherwise starve this one.
         let share = capacity / members.max(1);
@@ -147,10 +136,15 @@ mod tests {
     fn a_member_sends_as_much_as_the_token_is_early() {
         let mut budget = Budget::default();
         for (case, carried, millis, left) in [
-            ("new", 0, [40, 0], BYTES_MIN),
-            ("a pause is no distance", 0, [900, 0], BYTES_MIN),
-            ("idle", 0, [40, 0], BYTES_MIN),
-            ("too early to tell", 10_000, [40, 0], BYTES_MIN - 10_000),
+            ("new", 0, [40, 0], ROTATION_BYTES_MIN),
+            ("a pause is no distance", 0, [900, 0], ROTATION_BYTES_MIN),
+            ("idle", 0, [40, 0], ROTATION_BYTES_MIN),
+            (
+                "too early to tell",
+                10_000,
+                [40, 0],
+                ROTATION_BYTES_MIN - 10_000,
+            ),
             ("far, but wide", 25_000, [40, 0], 15_000),
             ("it grows fourfold", 50_000, [40, 0], 50_000),
             ("and again", 100_000, [40, 0], 100_000),

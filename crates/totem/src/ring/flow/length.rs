@@ -4,23 +4,13 @@
 //! behind it. A packet can't be cut once it has its number, so it is only half as long as a burst that has reached all members.
 
 use crate::ring::seq::Seq;
+use crate::tuning::{GROWTH_DIVISOR, LOSSES_IN_A_ROW, VISITS_TO_CONFIRM, VISITS_TO_REPAIR};
 
 /// No packet is cut shorter. With all headers and the longest hash, this fits into one datagram on Ethernet.
 pub(super) const PACKET_MIN: usize = 1250;
 
 /// Any queue is expected to hold a jumbo frame.
 const PACKET_SAFE: usize = 9000;
-
-/// Without a loss, a sender knows after this many visits that all members have a packet. With the default `miss_count_const`, none has
-/// been resent by then.
-const VISITS_MAX: u32 = 5;
-
-/// A datagram that is lost by chance has been replaced after this many visits, and this many bursts in a row rarely lose one.
-const VISITS_TO_REPAIR: u32 = 12;
-const LOSSES_IN_A_ROW: u8 = 3;
-
-/// After the first loss, the length only grows by this part at a time.
-const GROWTH: usize = 8;
 
 /// Packets that were sent in one go.
 #[derive(Clone, Copy, Debug)]
@@ -79,20 +69,21 @@ impl Length {
         burst.visits = burst.visits.saturating_add(1);
         let half = burst.bytes / 2;
         if burst.last.follows(safe) {
-            if burst.visits == VISITS_MAX {
+            if burst.visits == VISITS_TO_CONFIRM {
                 self.max = self.max.min(PACKET_SAFE);
                 self.losses = Some(self.losses.unwrap_or(0).saturating_add(1));
             }
-            let is_repeated = burst.visits == VISITS_MAX && self.losses >= Some(LOSSES_IN_A_ROW);
+            let is_repeated =
+                burst.visits == VISITS_TO_CONFIRM && self.losses >= Some(LOSSES_IN_A_ROW);
             if is_repeated || burst.visits == VISITS_TO_REPAIR {
                 self.max = (half / count.max(1) as usize).clamp(PACKET_MIN, self.max);
             }
             return;
         }
-        if burst.visits <= VISITS_MAX {
+        if burst.visits <= VISITS_TO_CONFIRM {
             self.losses = self.losses.and(Some(0));
             let next = if self.losses.is_some() {
-                half.min(self.max + self.max / GROWTH)
+                half.min(self.max + self.max / GROWTH_DIVISOR as usize)
             } else {
                 half
             };

@@ -6,11 +6,8 @@ mod length;
 pub(super) use self::budget::{Budget, Rotation};
 pub(super) use self::length::Length;
 use crate::timing::Timing;
+use crate::tuning::GROWTH_DIVISOR;
 use crate::wire::Token;
-
-/// Divisor for the growth of a burst at each visit that used all of it: a quarter up to half of the last size that caused losses,
-/// one message beyond.
-const GROWTH: u32 = 4;
 
 /// This node's contribution to the token's counters at the last visit, and how much it may send at the next.
 #[derive(Clone, Debug, Default)]
@@ -84,8 +81,9 @@ impl Flow {
             }
             self.burst = timing.max_messages;
         } else if used_all {
+            // Near the last size that caused losses, a burst only grows by one message.
             let step = if self.ceiling == 0 || burst < self.ceiling / 2 {
-                burst / GROWTH
+                burst.div_ceil(GROWTH_DIVISOR)
             } else {
                 1
             };

@@ -16,23 +16,14 @@ use crate::ring::seq::Seq;
 use crate::ring::timers::Timer;
 use crate::ring::window::{WINDOW_MAX, Window};
 use crate::ring::{Source, Target};
+use crate::tuning::{CALM_VISITS, LINGER, SCHEDULING_DELAY};
 use crate::wire::{self, Extension, NORMAL, Token};
 use crate::{Instant, NodeId};
 
 /// Stands for the token in place of a holder.
 const TOKEN: NodeId = NodeId(0);
 
-/// How long a node that is sending keeps the token waiting, so that one round confirms many messages.
-const LINGER: Duration = Duration::from_millis(4);
-
-/// A holder that has heard nothing for this long and two rotations may be cut off. It must not deliver its own messages then, as if the
-/// members had them, so it passes the floor to its successor and asks for it again.
-const SILENCE: Duration = Duration::from_millis(10);
-
-/// A sender is alone once nobody else had anything to send at this many visits in a row.
-const CALM_VISITS: u32 = 2;
-
-/// Once this many others have asked, the floor returns to the token anyway.
+/// The floor only goes straight to a single asker. Once two other nodes have asked, it returns to the token anyway.
 const ASKERS_MAX: usize = 2;
 
 /// The token's sequence lags behind what is sent between visits, so that must stay far from the end of the window.
@@ -207,7 +198,9 @@ impl Floor {
             return;
         }
         if source.room_for_next().is_some() {
-            if cx.now > self.heard + SILENCE + cx.detector.pace.delay(cx.now) * 2 {
+            // A holder that has heard nothing for two rotations may be cut off. It must not deliver its own messages then, as if the
+            // members had them, so it passes the floor to its successor and asks for it again.
+            if cx.now > self.heard + SCHEDULING_DELAY + cx.detector.pace.delay(cx.now) * 2 {
                 let successor = circulation.successor();
                 self.hand_over(cx, successor);
                 self.has_asked = true;

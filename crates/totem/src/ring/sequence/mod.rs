@@ -11,6 +11,7 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use crate::tuning::REPEATS;
 use crate::{Instant, NodeId};
 
 /// The highest ring sequence accepted. A node whose own sequence is higher restarts numbering.
@@ -18,9 +19,6 @@ pub const RING_SEQ_MAX: u64 = u64::MAX - (1 << 40);
 
 /// Maximum lead over our own ring sequence that is accepted immediately: one ring per second for 34 years.
 pub(super) const LEAP_MAX: u64 = 1 << 32;
-
-/// See [`Claims::accept`].
-const GAP_MAX: u32 = 20;
 
 /// Returns the sequence to start from after a restart: the stored one, or 0 if no ring can have reached it.
 pub(crate) fn usable(stored: u64) -> u64 {
@@ -43,7 +41,7 @@ struct Claim {
 impl Claims {
     /// Returns true if a JOIN's ring sequence is accepted, given our own ring's sequence `own`. One that is far ahead must be
     /// repeated consistently for `suspect_timeout`. Between its attempts to form a ring with us the peer is silent, so gaps don't matter up
-    /// to [`GAP_MAX`] times as long.
+    /// to [`REPEATS`] times as long.
     pub(super) fn accept(
         &mut self,
         own: u64,
@@ -65,7 +63,7 @@ impl Claims {
         };
         let claim = self.0.entry(node).or_insert(new);
         let same = (claim.seq..=claim.seq.saturating_add(LEAP_MAX)).contains(&seq);
-        if !same || now.since(claim.last) > suspect_timeout * GAP_MAX {
+        if !same || now.since(claim.last) > suspect_timeout * REPEATS {
             *claim = new;
         }
         claim.last = now;
