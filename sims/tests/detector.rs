@@ -40,6 +40,23 @@ fn an_excluded_node_loses_its_quorum_at_once() {
     }
 }
 
+/// The answer of the distant host arrives in time, but its watcher is paused by then, and handles its timers first.
+#[test]
+fn a_pause_of_the_watcher_does_not_count_against_a_host() {
+    for phase in (0..300).step_by(10) {
+        let mut c = ring_of(5, FAST);
+        let others = without(5, &[5]);
+        c.freeze(1)
+            .link(&others, &[5], distant(ms(80)))
+            .pass(ms(phase));
+        c.pause(3, ms(150))
+            .pause(2, ms(150))
+            .resume(1)
+            .pass(ms(1000));
+        assert_none_excluded(&c, 5);
+    }
+}
+
 /// The node that has to go has the lowest id, which would decide in its favour.
 #[test]
 fn a_newcomer_gives_way_to_a_member() {

@@ -74,6 +74,14 @@ fn long_no_host_is_excluded_for_more_than_two_short_stalls() {
 }
 
 #[test]
+fn a_stall_that_has_changed_the_ring_is_reported() {
+    let mut c = idle(settings(&conf(3, ""), &[], 1));
+    stall(&mut c, 2, Duration::from_millis(600)).until_one_ring();
+    let is_stall = |event: &Event| matches!(event, Event::Ring(ring::Event::Stalled(NodeId(2), _)));
+    assert!(c.emitted(1, is_stall) && c.emitted(3, is_stall));
+}
+
+#[test]
 fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
     for (lost, minutes, is_quick) in [(2, 1, false), (4, 1, true), (2, 11, true)] {
         let mut c = idle(settings(&conf(5, "transport: udpu"), &[], 1));

@@ -429,7 +429,7 @@ static OURS: LazyLock<Table> = LazyLock::new(|| {
             })
         }),
         (
-            r"^looking for members: (?:the (?:commit )?token was lost|the host of node|some (?:nodes )?did not agree)",
+            r"^looking for members: (?:the (?:commit )?token was lost|the host of node|the suspected node|some (?:nodes )?did not agree)",
             |_| Some(LogEvent::TokenLost),
         ),
         (r"this partition has (no )?quorum", |it| {

@@ -136,6 +136,7 @@ fn ring_style(event: &ring::Event) -> Option<Style> {
         E::FailedToReceive => Style::new(Level::ERROR, "failed to receive", CHANGE / 4),
         E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), CHANGE / 4),
         E::Apart(node) => Style::new(Level::WARN, format!("apart {node}"), CHANGE),
+        E::Stalled(node, _) => Style::new(Level::WARN, format!("stalled {node}"), CHANGE),
         E::Paused => Style::new(Level::WARN, "paused", CHANGE / 4),
         E::Mode(ring::Mode::FastDespite(..), _) => Style::new(Level::WARN, "mode", CHANGE),
         E::Mode(..) => Style::new(Level::INFO, "mode", CHANGE),

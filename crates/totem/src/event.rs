@@ -88,6 +88,8 @@ pub enum GatherReason {
     Unreachable(NodeId),
     /// 20: a new process of a member has answered.
     Restarted(NodeId),
+    /// 21: a node that was suspected hasn't answered, and is declared failed.
+    Unanswered(NodeId),
 }
 
 impl GatherReason {
@@ -115,6 +117,7 @@ impl GatherReason {
             Self::Reinstate => 18,
             Self::Unreachable(_) => 19,
             Self::Restarted(_) => 20,
+            Self::Unanswered(_) => 21,
         }
     }
 }
@@ -139,6 +142,9 @@ impl fmt::Display for GatherReason {
             Self::InterfaceUp => "start",
             Self::Refused(node) => return write!(f, "the host of node {node} refuses datagrams"),
             Self::Restarted(node) => return write!(f, "node {node} has restarted"),
+            Self::Unanswered(node) => {
+                return write!(f, "the suspected node {node} hasn't answered");
+            }
             Self::Unreachable(node) => {
                 return write!(f, "the host of node {node} doesn't answer pings");
             }
@@ -185,6 +191,8 @@ pub enum Event {
     Apart(NodeId),
     /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
+    /// A node that was excluded has only stood still for this long. For some minutes, a similar stall changes no ring.
+    Stalled(NodeId, Duration),
     /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),
     /// Silence is judged in this mode from now on, in which a host may stand still for this long.
@@ -225,6 +233,11 @@ impl fmt::Display for Event {
             Self::Paused => {
                 f.write_str("this process was paused for more than half a token timeout")
             }
+            Self::Stalled(node, time) => write!(
+                f,
+                "node {node} was silent for {} ms: similar stalls are sat out for some minutes",
+                time.as_millis()
+            ),
             Self::Mode(mode, pause) => {
                 let pause = pause.as_secs_f32();
                 write!(

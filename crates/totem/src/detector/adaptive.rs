@@ -33,6 +33,11 @@ impl Peers {
                 let was_excluded = candidate.is_excluded;
                 candidate.is_excluded = candidate.is_overdue || losers.contains(&node);
                 if candidate.is_excluded && !view.lists.is_failed(node) {
+                    // A suspect doesn't get the time of a consensus timeout, so the log shouldn't name that.
+                    let reason = match (reason, candidate.suspicion) {
+                        (GatherReason::ConsensusTimeout, Some(_)) => GatherReason::Unanswered(node),
+                        _ => reason,
+                    };
                     view.verdicts
                         .extend([Verdict::Exclude(node), Verdict::Gather(reason)]);
                 } else if was_excluded && !candidate.is_excluded {

@@ -140,6 +140,9 @@ fn ring(event: &ring::Event) -> EntryBody {
         E::Apart(node) => entry("apart")
             .severity(Severity::Warning)
             .with("node", node.0),
+        E::Stalled(node, _) => entry("stalled")
+            .severity(Severity::Warning)
+            .with("node", node.0),
         E::Paused => entry("paused").severity(Severity::Bad),
         E::Renumbered(_) => entry("renumbered").severity(Severity::Warning),
         _ => entry("event").at(Detail::Groups),

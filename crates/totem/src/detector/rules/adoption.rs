@@ -17,6 +17,9 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
         return;
     }
     let (wait, is_from_member) = (view.deadlines().answer(), view.is_member(join.system_from));
+    // A node that was away has excluded nodes for a silence that was probably its own.
+    let sender = peers.candidate(join.system_from).proposal.as_ref();
+    let is_witness = is_from_member && sender.is_some_and(|it| !it.rank.was_away);
     let is_recent = |at| view.now < at + wait;
     // Only members have a say about members.
     for &node in join
@@ -36,9 +39,8 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
             .is_some_and(|at| view.now < at + wait * 2);
         let candidate = peers.candidate(node);
         // A fast ring doesn't wait for a node that hasn't answered at all. It is readmitted if its answer was only a little late.
-        let is_hasty = is_from_member
-            && candidate.answered.is_none()
-            && view.timing.suspect_timeout().is_some();
+        let is_hasty =
+            is_witness && candidate.answered.is_none() && view.timing.suspect_timeout().is_some();
         if !is_alive && (is_hasty || !candidate.unanswered_since().is_none_or(is_recent)) {
             candidate.suspicion.get_or_insert((Sign::Silence, view.now));
         }

@@ -132,9 +132,10 @@ pub(in crate::detector) fn on_message(peers: &mut Peers, now: Instant) {
 /// Pings the silent hosts again if that is due, and suspects those whose time has run out.
 pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
     let now = view.now;
-    if peers.next_pings.take_if(|due| *due <= now).is_none()
-        || !peers.watched.values().any(|host| host.is_trusted)
-    {
+    let Some(due) = peers.next_pings.take_if(|due| *due <= now) else {
+        return;
+    };
+    if !peers.watched.values().any(|host| host.is_trusted) {
         return;
     }
     if peers.overdue_since.is_none() {
@@ -152,7 +153,8 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
             peers.next_pings = Some(now + (waited / 32).clamp(PING_INTERVAL, PING_INTERVAL * 10));
         }
     }
-    for node in unreachable(peers, view) {
+    // If this process has woken up late, the answers may be waiting in its socket. So only the silence until `due` counts.
+    for node in unreachable(peers, view, due) {
         suspect(
             peers,
             view,
@@ -165,7 +167,7 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
 
 /// Returns the nodes whose hosts have been silent for too long since another host answered. Until then, this node's own link may be at
 /// fault.
-fn unreachable(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
+fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
     let Some(first_answer) = peers
         .watched
         .values()
@@ -185,7 +187,7 @@ fn unreachable(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
         let timeout = (least * factor).max(usual * MARGIN);
         let is_over = host
             .asked
-            .is_some_and(|asked| view.now >= asked.max(first_answer) + timeout);
+            .is_some_and(|asked| until >= asked.max(first_answer) + timeout);
         host.is_trusted && host.answered.is_none() && is_over && view.lists.is_candidate(**node)
     };
     peers

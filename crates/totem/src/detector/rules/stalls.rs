@@ -3,8 +3,10 @@
 //! The stall of a host lengthens the time for that host's answers to pings. The pause of a process shows no culprit while the ring
 //! lasts, so it lengthens the token timeout.
 
-use crate::detector::observation::View;
+use crate::Instant;
+use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
+use crate::event::Event;
 use crate::wire::Join;
 
 /// Notes since when the members have been silent that the next ring lacks. Learns from a false alarm, after which it lacks none.
@@ -44,18 +46,19 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join:
     let (now, peer) = (view.now, peers.peer(join.system_from));
     // A longer silence would have ended the ring in any case. A node that knows no other nodes has restarted, or has given all up.
     let is_stall = join.proc_list.len() > 1;
-    if let Some(since) = peer
-        .unreachable_since
-        .take()
-        .filter(|since| is_stall && now <= *since + view.timing.silence())
-    {
-        peer.answer_time.note(now, now.since(since));
+    let stall = |since: &mut Option<Instant>, longest| {
+        let silence = now.since(since.take()?);
+        (is_stall && silence <= longest).then_some(silence)
+    };
+    let of_host = stall(&mut peer.unreachable_since, view.timing.silence());
+    let of_process = stall(&mut peer.silent_since, view.timing.token);
+    if let Some(silence) = of_host {
+        peer.answer_time.note(now, silence);
     }
-    if let Some(since) = peer
-        .silent_since
-        .take()
-        .filter(|since| is_stall && now <= *since + view.timing.token)
-    {
-        view.pace.note_silence(now, now.since(since));
+    if let Some(silence) = of_process {
+        view.pace.note_silence(now, silence);
+    }
+    if let Some(silence) = of_host.max(of_process) {
+        view.decide(Verdict::Report(Event::Stalled(join.system_from, silence)));
     }
 }
