@@ -2,6 +2,7 @@
 
 import ctypes
 import functools
+import json
 import os
 import subprocess
 import time
@@ -31,6 +32,13 @@ def ringwright():
 def program():
     """Returns the path of the testbed's `hosts`, or the one in HOSTS."""
     return built("HOSTS", "debug/hosts", "-p", "ringwright-testbed")
+
+
+def draw(seed, hosts, count, kinds, within=0, lengths=(0,)):
+    """Returns random faults from the catalogue, as `hosts draw` prints them. They begin `within` so many seconds."""
+    millis = [",".join(str(round(it * 1000)) for it in times) for times in ([within], lengths)]
+    words = [program(), "draw", seed, hosts, count, ",".join(kinds), *millis]
+    return [json.loads(line) for line in subprocess.check_output(list(map(str, words))).splitlines()]
 
 
 def address(host):

@@ -34,7 +34,7 @@ pub use history::{
     AppliedVerb, History, Incarnation, MessageId, PAYLOAD_MIN, Record, RecordKind, Sent, payload,
 };
 pub use implementation::{Implementation, UnknownImplementation};
-pub use ringwright_turmoil::internal::Rng;
+pub use ringwright_faults::Rng;
 pub use ringwright_turmoil::seeds;
 pub use settings::Settings;
 pub use setup::{Machine, Setup};

@@ -1,7 +1,6 @@
 //! Programs with a leader, shards and replicas on the fast engine. `RINGWRIGHT_SCHEDULES` sets the number of schedules, and
 //! `RINGWRIGHT_SEED` replays one.
 
-mod fault;
 mod schedule;
 
 use std::panic::catch_unwind;

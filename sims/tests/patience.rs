@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::time::Duration;
 
+use ringwright_faults::{Fault, FaultKind, Storm};
 use ringwright_node::ring::GatherReason::JoinInRecovery;
 use ringwright_node::ring::{self, Cause, Mode, PhaseName};
 use ringwright_node::{Event, Instant, NodeId};
-use ringwright_sims::script::{Link, Store, Verb};
+use ringwright_sims::schedule::script_of;
+use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{
     Cluster, Implementation, Record, RecordKind, Rng, Settings, Setup, Step, World,
 };
@@ -42,21 +44,9 @@ fn idle(settings: Settings) -> Cluster {
     c
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Fault {
-    Pause,
-    /// The whole host stands still.
-    Stall,
-    Cut,
-    Deaf,
-    Mute,
-    Unplug,
-    Delay,
-    Kill,
-}
-
-const FAULTS: [Fault; 8] = {
-    use Fault::{Cut, Deaf, Delay, Kill, Mute, Pause, Stall, Unplug};
+/// The faults that `cargo xtask patience` also causes on real hosts.
+const FAULTS: [FaultKind; 8] = {
+    use FaultKind::{Cut, Deaf, Delay, Kill, Mute, Pause, Stall, Unplug};
     [Pause, Stall, Cut, Deaf, Mute, Unplug, Delay, Kill]
 };
 
@@ -76,7 +66,7 @@ struct Case {
     seed: u64,
     nodes: u32,
     conf: String,
-    fault: Fault,
+    fault: FaultKind,
     victim: u32,
     /// The time before the fault, in which the idle token moves on.
     phase: Duration,
@@ -102,20 +92,30 @@ impl Case {
         let all: Vec<u32> = (1..=nodes).collect();
         let first = *rng.pick(&all);
         let mixed = all.iter().filter(|&&it| it == first || rng.chance(200));
-        let (mixed, fault) = (mixed.copied().collect(), *rng.pick(&FAULTS));
-        let longest = match fault {
+        let mixed = mixed.copied().collect();
+        let storm = Storm {
             // Each rotation is delayed twice.
-            Fault::Delay => timing.token(),
-            _ => (timing.token() + timing.consensus()) * 5 / 4,
+            delay_max: timing.token(),
+            ..Storm::new(
+                nodes,
+                &FAULTS,
+                Duration::ZERO..timing.hold(),
+                &[(timing.token() + timing.consensus()) * 5 / 4],
+            )
+        };
+        let fault = storm.overlapping(&mut rng, 1).remove(0);
+        let length = match fault.kind {
+            FaultKind::Delay => fault.delay,
+            _ => fault.time.end.saturating_sub(fault.time.start),
         };
         Self {
             seed,
             nodes,
             conf,
-            fault,
-            victim: *rng.pick(&all),
-            phase: rng.duration(timing.hold()),
-            length: rng.duration(longest),
+            fault: fault.kind,
+            victim: fault.host,
+            phase: fault.time.start,
+            length,
             mixed,
         }
     }
@@ -127,39 +127,32 @@ impl Case {
         let outage = settings.timing.token() + settings.timing.consensus();
         let mut standstill = None;
         let earliest = outage.saturating_sub(settings.timing.hold());
-        let (mut c, victim) = (idle(settings), [self.victim]);
+        let mut c = idle(settings);
         let others: Vec<u32> = (1..=self.nodes).filter(|&it| it != self.victim).collect();
         let began = c.pass(self.phase).now();
         let records = c.world().history().records.len();
-        match self.fault {
-            Fault::Pause => c.freeze(self.victim),
-            Fault::Stall => c.freeze(self.victim).isolate(&victim),
-            Fault::Cut => c.isolate(&victim),
-            Fault::Deaf => c.cut_one_way(&others, &victim),
-            Fault::Mute => c.cut_one_way(&victim, &others),
-            Fault::Unplug => c.apply(&Verb::Down(NodeId(self.victim))),
-            Fault::Kill => c.crash(self.victim),
-            Fault::Delay => {
-                let link = Link {
-                    delay: length,
-                    ..Link::default()
-                };
-                let rings = c.rings(others[0]).len();
-                c.link(&others, &victim, link.clone())
-                    .link(&victim, &others, link)
-                    .pass(outage * 2);
-                let has_ring = c.rings(others[0]).len() > rings
-                    || c.node(others[0]).engine().ring().phase() == PhaseName::Operational;
-                let is_corosync = corosync.len() > others.len();
-                standstill = (is_corosync && !has_ring).then_some(Loss {
-                    after: earliest,
-                    splits_others: false,
-                });
-                &mut c
-            }
+        let end = match self.fault {
+            FaultKind::Delay => outage * 2 + length,
+            // A new process would tell the members of the loss at once.
+            FaultKind::Kill => Duration::from_hours(1),
+            _ => length,
         };
-        c.pass(length).heal().resume(self.victim);
-        c.apply(&Verb::Up(NodeId(self.victim))).pass(outage * 2);
+        let fault = Fault {
+            delay: length,
+            ..Fault::new(self.fault, self.victim, Duration::ZERO..end)
+        };
+        c.play(script_of(&[fault], c.settings(), &Link::default()));
+        if self.fault == FaultKind::Delay {
+            let rings = c.rings(others[0]).len();
+            let has_ring = c.pass(outage * 2).rings(others[0]).len() > rings
+                || c.node(others[0]).engine().ring().phase() == PhaseName::Operational;
+            let is_corosync = corosync.len() > others.len();
+            standstill = (is_corosync && !has_ring).then_some(Loss {
+                after: earliest,
+                splits_others: false,
+            });
+        }
+        c.pass(length + outage * 2);
         let history = c.world().history();
         let losses = self.losses(&history.records[records..], began, corosync);
         let losses = standstill.into_iter().chain(losses);
@@ -239,7 +232,7 @@ impl Case {
     fn spread(&self) -> Duration {
         let timing = settings(&self.conf, &[], 0).timing;
         match self.fault {
-            Fault::Delay => timing.hold() / 2,
+            FaultKind::Delay => timing.hold() / 2,
             _ => timing.hold() + timing.join() * 2,
         }
     }
@@ -269,7 +262,7 @@ fn assert_no_split(
     nodes: u32,
     totem: &str,
     corosync: &[u32],
-    (fault, victim): (Fault, u32),
+    (fault, victim): (FaultKind, u32),
     millis: std::ops::Range<u64>,
 ) {
     for seed in millis.step_by(40) {
@@ -299,19 +292,19 @@ fn assert_no_split(
 #[test]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
-    assert_no_split(4, totem, &[2], (Fault::Cut, 1), 900..1500);
-    assert_no_split(5, totem, &[4, 5], (Fault::Mute, 3), 900..1500);
+    assert_no_split(4, totem, &[2], (FaultKind::Cut, 1), 900..1500);
+    assert_no_split(5, totem, &[4, 5], (FaultKind::Mute, 3), 900..1500);
 }
 
 /// corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
 #[test]
 fn a_node_whose_outage_ends_late_waits_for_its_links() {
-    assert_no_split(3, "token: 1000", &[1], (Fault::Mute, 2), 3200..3700);
+    assert_no_split(3, "token: 1000", &[1], (FaultKind::Mute, 2), 3200..3700);
     assert_no_split(
         3,
         "token: 1000\ntoken_coefficient: 0",
         &[1],
-        (Fault::Unplug, 2),
+        (FaultKind::Unplug, 2),
         1100..1400,
     );
 }
@@ -323,14 +316,14 @@ fn a_corosync_that_answers_late_gives_way() {
         5,
         "token: 1000\ntoken_coefficient: 0",
         &[2, 3],
-        (Fault::Stall, 2),
+        (FaultKind::Stall, 2),
         1100..1400,
     );
     assert_no_split(
         3,
         "token: 1000\ntoken_coefficient: 0",
         &[1, 2],
-        (Fault::Pause, 1),
+        (FaultKind::Pause, 1),
         1900..2200,
     );
 }
@@ -342,7 +335,7 @@ fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
         8,
         "transport: udpu\ntoken: 10000",
         &[6],
-        (Fault::Delay, 3),
+        (FaultKind::Delay, 3),
         11_000..11_400,
     );
 }
@@ -354,7 +347,7 @@ fn a_corosync_that_has_passed_on_the_commit_token_is_not_taken_for_dead() {
         3,
         "transport: udpu\ntoken: 1000",
         &[2, 3],
-        (Fault::Deaf, 3),
+        (FaultKind::Deaf, 3),
         3200..3700,
     );
 }

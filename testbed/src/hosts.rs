@@ -389,6 +389,23 @@ impl Hosts {
         );
     }
 
+    /// Lets a host's packets pass a queue with a rate in kbit/s and a length in bytes: those that it sends if `is_outbound`, and
+    /// otherwise those that it receives. `None` removes the queue, if there is one.
+    pub fn queue(&self, host: usize, is_outbound: bool, size: Option<(u32, u32)>) {
+        let (place, device) = if is_outbound {
+            (host, "eth0".into())
+        } else {
+            (HUB, format!("p{host}"))
+        };
+        let line = match size {
+            Some((kbit, bytes)) => format!(
+                "tc qdisc replace dev {device} root tbf rate {kbit}kbit burst 3000 limit {bytes}"
+            ),
+            None => format!("tc qdisc del dev {device} root || true"),
+        };
+        self.shell(place, &line);
+    }
+
     /// Drops this share of the UDP packets that arrive at a host; 0 ends it.
     pub fn loss(&self, host: usize, percent: u32) {
         let share = f64::from(percent) / 100.0;

@@ -25,7 +25,7 @@ sys.dont_write_bytecode = True
 
 sys.path.append(str(Path(__file__).resolve().parent.parent))
 from bench import CLONE_NEWNS, COROSYNC, FAULTS, RINGS, Fault, Shape, call, serve
-from hosts import LIBC, ROOT, program as hosts_program, remove
+from hosts import LIBC, ROOT, draw as draw_faults, program as hosts_program, remove
 from verdict import BROKEN, BYSTANDER, OTHERS, Trial, charges, firsts
 
 SHAPES = [(hosts, transport, parity) for parity in (0, 1) for transport in ("udpu", "knet") for hosts in (3, 4, 5)]
@@ -75,9 +75,9 @@ def draw(options, number):
 
     # Half of the faults end near the point where corosync gives up.
     length = any_scale(0.1, shape.limit) if chance.random() < 0.5 else shape.limit * chance.uniform(0.6, 1.3)
-    kind = chance.choice(list(FAULTS))
-    delay = any_scale(0.05, length) if kind == "delay" else 0.0
-    return Fault(number, shape, kind, chance.randint(1, shape.hosts), length, delay)
+    [fault] = draw_faults(chance.getrandbits(32), shape.hosts, 1, FAULTS)
+    delay = any_scale(0.05, length) if fault["kind"] == "delay" else 0.0
+    return Fault(number, shape, fault["kind"], fault["host"], length, delay)
 
 
 class Run:
@@ -118,7 +118,7 @@ class Run:
 
     def measure_spread(self, shape):
         for number in range(math.ceil(OUTAGES / len(COROSYNC) / len(self.pipes))):
-            fault = Fault(0, shape, "outage", number % shape.hosts + 1, shape.limit + 0.3)
+            fault = Fault(0, shape, "cut", number % shape.hosts + 1, shape.limit + 0.3)
             for losses in self.suffer(fault, COROSYNC).values():
                 self.offsets.append((firsts(fault, losses)[OTHERS] - shape.limit) / shape.token)
 

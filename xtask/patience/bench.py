@@ -29,10 +29,11 @@ DESTINATION = 10 + 5
 # Real-time priorities. All daemons have the same; a start takes much processor time, and must not hold them up.
 STARTING, DAEMONS, SWITCH = 1, 2, 3
 
+# The kinds of the catalogue that a bench can cause.
 FAULTS = {
     "pause": "process paused",
     "stall": "host stalled",
-    "outage": "cut off",
+    "cut": "cut off",
     "deaf": "receives nothing",
     "mute": "sends nothing",
     "unplug": "without carrier",
@@ -196,7 +197,7 @@ class Ring:
         fault = self.fault
         if not fault or fault.victim not in (source, destination):
             return 0
-        if fault.kind in ("outage", "mute" if source == fault.victim else "deaf"):
+        if fault.kind in ("cut", "mute" if source == fault.victim else "deaf"):
             return None
         # A hypervisor queues the frames of a stalled guest.
         if fault.kind == "stall":

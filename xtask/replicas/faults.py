@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from hosts import Hosts, address
+from hosts import Hosts, address, draw
 
 NODES = (1, 2, 3)
 CLIENTS_PER_NODE = 25
@@ -96,7 +96,15 @@ class Cluster:
         await self.cut(*nodes)
         await self.kill(*nodes)
 
+    async def begin(self, fault):
+        if fault["paths"]:
+            for path in fault["paths"]:
+                await self.drop(*path)
+        elif action := ACTIONS[fault["kind"]]:
+            await action(self, *victims(fault))
+
     async def repair(self, node):
+        """Ends all faults of a node, and of the paths to it."""
         if node in self.cuts:
             self.cuts.remove(node)
             await self.hosts("heal", node)
@@ -109,17 +117,17 @@ class Cluster:
             self.start(node)
 
 
-# Each fault with the number of nodes that it takes.
-FAULTS = {
-    "kill one": (Cluster.kill, 1),
-    "kill two": (Cluster.kill, 2),
-    "kill all": (Cluster.kill, 3),
-    "pause": (Cluster.pause, 1),
-    "cut": (Cluster.cut, 1),
-    "one-way cut": (Cluster.drop, 2),
-    "power-off": (Cluster.power_off, 1),
-    "power-off of all": (Cluster.power_off, 3),
-}
+# The kinds of fault, each with what it does to its hosts. The other kinds cut paths.
+ACTIONS = {"kill": Cluster.kill, "pause": Cluster.pause, "unplug": Cluster.cut, "crash": Cluster.power_off,
+           "blackout": Cluster.power_off, "one-way-cut": None, "many-cuts": None}
+# Kills are the most frequent.
+KINDS = [*ACTIONS, "kill", "kill"]
+# Upper limits in seconds. Some faults end before the ring notices them, and some after the callers' timeout.
+LENGTHS = (0.2, 0.6, 2, 2, 10)
+
+
+def victims(fault):
+    return NODES if fault["kind"] == "blackout" else sorted({to for _, to in fault["paths"]}) or [fault["host"]]
 
 
 class History:
@@ -248,17 +256,17 @@ class Round:
     async def play(self):
         pace = asyncio.create_task(self.pace())
         clients = [asyncio.create_task(self.client(node, at < 2)) for node in NODES for at in range(CLIENTS_PER_NODE)]
-        for _ in range(self.dice.randint(1, 4)):
-            await asyncio.sleep(self.dice.uniform(0.05, 1.5))
-            name = self.dice.choice(list(FAULTS))
-            fault, count = FAULTS[name]
-            nodes = self.dice.sample(NODES, count)
-            self.faults.append(name)
-            await self.rush(fault(self.cluster, *nodes))
-            # Some faults end before the ring notices them, and some after the callers' timeout.
-            await asyncio.sleep(self.dice.choice((0.02, 0.1, 0.3, 0.3, 1, 1, 2, 7)) * self.dice.uniform(0.8, 1.2))
-            for node in self.dice.sample(NODES, self.dice.choice((0, 1, 3, 3))):
-                await self.cluster.repair(node)
+        faults = draw(self.dice.getrandbits(32), len(NODES), self.dice.randint(1, 5), KINDS, 4, LENGTHS)
+        edges = sorted((fault[edge], number, edge) for number, fault in enumerate(faults) for edge in ("start", "end"))
+        began = time.monotonic()
+        for at, number, edge in edges:
+            await asyncio.sleep(began + at - time.monotonic())
+            if edge == "start":
+                self.faults.append(faults[number]["kind"])
+                await self.rush(self.cluster.begin(faults[number]))
+            else:
+                for node in victims(faults[number]):
+                    await self.cluster.repair(node)
         for node in NODES:
             await self.cluster.repair(node)
         repaired = time.monotonic()

@@ -93,10 +93,11 @@ fn packages_have_only_allowed_dependencies() {
             "explain",
             "logs totem knet node config ringwright term sims trace",
         ),
-        ("turmoil", "ringwright"),
+        ("faults", ""),
+        ("turmoil", "ringwright faults"),
         (
             "sims",
-            "map totem knet node config ringwright placement turmoil",
+            "map totem knet node config ringwright placement faults turmoil",
         ),
         ("model", "node sims"),
         (
@@ -105,7 +106,7 @@ fn packages_have_only_allowed_dependencies() {
         ),
         ("board", "ringwright"),
         ("demo", "totem config"),
-        ("testbed", ""),
+        ("testbed", "faults"),
         ("xtask", ""),
     ]);
     for package in packages() {
@@ -329,6 +330,12 @@ fn every_file_is_part_of_its_package() {
             assert!(declared, "no module declares {}", file.display());
         }
     }
+}
+
+#[test]
+fn the_table_of_tuning_constants_does_not_grow() {
+    let table = read(&root().join("crates/totem/src/tuning.rs"));
+    assert!(table.matches("pub const ").count() <= 45);
 }
 
 #[test]

@@ -8,8 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright::host;
-
-use crate::rng::Rng;
+use ringwright_faults::Rng;
 
 /// The files on a disk, as [`Disk::backup`] returns them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,11 +12,11 @@ use std::time::Duration;
 use bytes::{Buf, BufMut};
 use ringwright::DATAGRAM_MAX;
 use ringwright::host::{QUOTED_LEN, in_process};
+use ringwright_faults::Rng;
 use turmoil::Sim;
 use turmoil::net::UdpSocket;
 
 use crate::disk::Disk;
-use crate::rng::Rng;
 use crate::system::{Conditions, Delivery, Outgoing, System};
 
 /// The port on each of turmoil's hosts that carries its nodes' datagrams, pings and refusals.

@@ -13,20 +13,19 @@
 
 mod disk;
 mod hosts;
-mod rng;
 mod search;
 mod seeds;
 mod system;
 
 pub use disk::{Disk, Files};
 pub use hosts::Hosts;
-pub use search::{Failure, Fault, FaultKind, Roster, Search, Trial};
+pub use ringwright_faults::FaultKind;
+pub use search::{Failure, Fault, Roster, Search, Trial};
 pub use seeds::seeds;
 
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::rng::Rng;
     pub use crate::search::panic_text;
     pub use crate::system::{Delivery, Outgoing, System};
 }

@@ -9,10 +9,10 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use ringwright::host::{self, Endpoint, QUOTED_LEN, Report};
+use ringwright_faults::Rng;
 use tokio::sync::watch;
 
 use crate::disk::Disk;
-use crate::rng::Rng;
 
 /// The longest IP packet that an interface sends.
 const MTU: u32 = 1500;

@@ -2,6 +2,7 @@
 
 mod resources;
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,8 +13,7 @@ use ringwright_totem::wire::Kind;
 use crate::check::{self, Violation};
 use crate::history::{Incarnation, MessageId, RecordKind};
 use crate::narrate::{Detail, story};
-use crate::run::run_until;
-use crate::script::{Link, Store, Verb};
+use crate::script::{Link, Script, Store, Verb};
 use crate::settings::Settings;
 use crate::step::Step;
 use crate::world::World;
@@ -31,6 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 pub struct Cluster<W: World = Step> {
     world: W,
     settings: Settings,
+    /// The verbs that are applied as time passes, in order.
+    pending: VecDeque<(Instant, Verb)>,
     /// The caller has requested the verdict.
     is_checked: bool,
 }
@@ -88,6 +90,7 @@ impl<W: World> Cluster<W> {
         Self {
             world,
             settings,
+            pending: VecDeque::new(),
             is_checked: false,
         }
     }
@@ -102,6 +105,30 @@ impl<W: World> Cluster<W> {
     pub fn apply(&mut self, verb: &Verb) -> &mut Self {
         self.world.apply(verb);
         self
+    }
+
+    /// Applies a script as time passes, in place of the rest of an earlier script. Its times count from now.
+    pub fn play(&mut self, script: Script) -> &mut Self {
+        let now = self.now();
+        let from_now = |(at, verb): (Instant, Verb)| (now + at.since(Instant::ZERO), verb);
+        self.pending = script.into_iter().map(from_now).collect();
+        self
+    }
+
+    /// Handles the world's next event, or the script's next verb. Returns false if there is neither until `end`.
+    fn step(&mut self, end: Instant) -> bool {
+        let due = self.pending.front().map_or(end, |(at, _)| end.min(*at));
+        if self.world.step(due) {
+            return true;
+        }
+        let next = self.pending.pop_front_if(|(at, _)| *at <= end);
+        next.inspect(|(_, verb)| self.world.apply(verb)).is_some()
+    }
+
+    /// The cluster's settings.
+    #[must_use]
+    pub fn settings(&self) -> &Settings {
+        &self.settings
     }
 
     /// Starts a node and its process 1, which joins the group.
@@ -204,7 +231,7 @@ impl<W: World> Cluster<W> {
     /// Advances the time.
     pub fn pass(&mut self, time: Duration) -> &mut Self {
         let until = self.now() + time;
-        run_until(&mut self.world, until);
+        while self.step(until) {}
         self
     }
 
@@ -260,7 +287,7 @@ impl<W: World> Cluster<W> {
     pub fn within(&mut self, time: Duration, holds: impl Fn(&W) -> bool) -> bool {
         let end = self.now() + time;
         while !holds(&self.world) {
-            if !self.world.step(end) {
+            if !self.step(end) {
                 return holds(&self.world);
             }
         }

@@ -1,6 +1,7 @@
 //! Draws schedules from a seed: work and faults, followed by a period without faults.
 
 mod conf;
+mod faults;
 mod harsh;
 mod random;
 
@@ -13,6 +14,7 @@ use ringwright_node::Instant;
 use crate::check::healthy::Healthy;
 use crate::script::Script;
 use crate::settings::Settings;
+pub use faults::{link_under, script_of};
 
 /// A kind of schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use ringwright_faults::{FaultKind, Storm};
+use ringwright_node::ring::FailureDetection;
 use ringwright_node::ring::keys::{Field, TIMING_KEYS};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
-use ringwright_node::ring::{FailureDetection, PhaseName};
 use ringwright_node::{Instant, NodeId};
-use ringwright_totem::wire::Kind;
 
+use super::faults::Network;
 use super::{Plan, conf};
 use crate::Rng;
 use crate::history::PAYLOAD_MIN;
@@ -17,6 +18,29 @@ use crate::settings::Settings;
 
 /// The groups that processes join: process 1 the first, process 2 the second.
 const GROUPS: [&str; 2] = ["red", "blue"];
+
+/// The kinds of fault, each with its weight.
+const KINDS: [(FaultKind, usize); 19] = [
+    (FaultKind::Kill, 3),
+    (FaultKind::Crash, 1),
+    (FaultKind::Wiped, 1),
+    (FaultKind::Stop, 2),
+    (FaultKind::KillAtStore, 2),
+    (FaultKind::Pause, 2),
+    (FaultKind::Partition, 4),
+    (FaultKind::OneWayCut, 1),
+    (FaultKind::ManyCuts, 2),
+    (FaultKind::LossyPath, 1),
+    (FaultKind::SmallMtu, 1),
+    (FaultKind::UnreliableNetwork, 4),
+    (FaultKind::ShortQueue, 1),
+    (FaultKind::LostFrames, 2),
+    (FaultKind::DuringChange, 2),
+    (FaultKind::Unplug, 2),
+    (FaultKind::LostAddress, 2),
+    (FaultKind::EarlyStart, 1),
+    (FaultKind::DuplicateAddress, 2),
+];
 
 /// One in this many seeds uses knet.
 const KNET_ONE_IN: u64 = 4;
@@ -66,7 +90,7 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     };
     draft.boot();
     draft.work(length);
-    draft.faults(length);
+    draft.faults(&settings, length);
     let end_of_faults = Instant::ZERO + length;
     draft.end_faults(end_of_faults);
     let mut script = draft.script;
@@ -221,223 +245,32 @@ impl Draft {
         usize::try_from(self.rng.range(PAYLOAD_MIN as u64, max)).expect("the number is small")
     }
 
-    fn faults(&mut self, length: Duration) {
+    fn faults(&mut self, settings: &Settings, length: Duration) {
         let count = self.fault_rate * u64::try_from(length.as_millis()).unwrap_or(0)
             / (8 * u64::try_from(self.pace.as_millis()).unwrap_or(1));
-        let mut at = Duration::ZERO;
-        for _ in 0..count.max(1) {
-            // Many faults follow soon after another one.
-            at = if self.rng.chance(300) {
-                (at + self.rng.duration(self.pace / 100)).min(length)
-            } else {
-                self.rng.duration(length)
-            };
-            self.fault(at);
-        }
-    }
-
-    /// Draws the link of knet that a fault concerns; `None` for all.
-    fn pick_link(&mut self) -> Option<u8> {
-        let is_one = self.links > 1 && self.rng.chance(600);
-        is_one.then(|| u8::try_from(self.rng.below(self.links)).expect("the number is small"))
-    }
-
-    /// Draws the duration of a fault: from an instant to more than a membership change.
-    fn fault_duration(&mut self) -> Duration {
-        let longest = match self.rng.below(3) {
-            0 => self.pace / 50,
-            1 => self.pace / 3,
-            _ => self.pace * 3 / 2,
+        let kinds = KINDS.map(|(kind, weight)| vec![kind; weight]).concat();
+        // From an instant to more than a change of membership.
+        let lengths = [self.pace / 50, self.pace / 3, self.pace * 3 / 2];
+        let storm = Storm {
+            bunching: (300, self.pace / 100),
+            delay_max: self.base.jitter * 32,
+            ..Storm::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
         };
-        self.rng.duration(longest)
-    }
-
-    fn fault(&mut self, at: Duration) {
-        let until = at + self.fault_duration();
-        let node = self.node();
-        match self.rng.below(16) {
-            0 | 1 => {
-                self.put(at, Verb::Crash(node));
-                self.restart(until, node);
-            }
-            2 => {
-                self.put(at, Verb::Leave(node));
-                self.restart(until, node);
-            }
-            3 => {
-                let durable = self.rng.chance(500);
-                self.put(at, Verb::CrashAtStore { node, durable });
-                self.restart(until, node);
-            }
-            4 => {
-                self.put(at, Verb::Pause(node));
-                self.put(until, Verb::Resume(node));
-            }
-            5 | 6 => self.partition(at, until),
-            7 => self.one_way(at, until),
-            8 | 9 => self.degrade_links(at, until),
-            10 => {
-                let kind = *self.rng.pick(&Kind::ALL);
-                let count = u32::try_from(self.rng.range(1, 4)).expect("the number is small");
-                let to = node;
-                self.put(at, Verb::DropNext { to, kind, count });
-            }
-            11 => self.at_phase(at, node),
-            12 | 13 => self.gap(at, until, node),
-            14 => {
-                self.put(at, Verb::Twin { of: node, on: true });
-                self.put(at, Verb::Forget(self.nodes.clone()));
-                self.put(
-                    until,
-                    Verb::Twin {
-                        of: node,
-                        on: false,
-                    },
-                );
-                self.put(until, Verb::Forget(self.nodes.clone()));
-            }
-            _ => self.restart_at(at, until, node),
-        }
-    }
-
-    fn restart(&mut self, at: Duration, node: NodeId) {
-        let store = if self.rng.chance(850) {
-            Store::Kept
-        } else {
-            Store::Lost
+        let network = Network {
+            settings,
+            links: self.links,
+            one_link: 600,
+            usual: &|_, _| self.base.clone(),
         };
-        self.start(at, node, store);
-    }
-
-    /// Takes an interface down and up again.
-    fn gap(&mut self, at: Duration, until: Duration, node: NodeId) {
-        self.put(at, Verb::Down(node));
-        if self.rng.chance(500) {
-            self.put(at, Verb::Flush(node));
-        }
-        self.put(until, Verb::Up(node));
-    }
-
-    /// Restarts a daemon like a service manager, sometimes before its address is assigned.
-    fn restart_at(&mut self, at: Duration, until: Duration, node: NodeId) {
-        if self.rng.chance(500) {
-            self.put(at, Verb::Flush(node));
-            self.put(until, Verb::Up(node));
-        }
-        self.put(at, Verb::Restart(node));
-        self.start_processes(until, node);
-    }
-
-    /// Splits the nodes into two sides of any size, sometimes partly healed first.
-    fn partition(&mut self, at: Duration, until: Duration) {
-        let (mut one, mut other) = (Vec::new(), Vec::new());
-        for node in self.nodes.clone() {
-            if self.rng.chance(500) {
-                one.push(node);
-            } else {
-                other.push(node);
+        for (at, verb) in network.script(&storm.overlapping(&mut self.rng, count.max(1))) {
+            let at = at.since(Instant::ZERO);
+            self.put(at, verb.clone());
+            match verb {
+                Verb::Start { node, .. } => self.start_processes(at, node),
+                // The old daemon may have to leave first.
+                Verb::Restart(node) => self.start_processes(at + self.pace / 50, node),
+                _ => {}
             }
-        }
-        let cut = Link {
-            cut: true,
-            only: self.pick_link(),
-            ..self.base.clone()
-        };
-        for (from, to) in [(one.clone(), other.clone()), (other, one)] {
-            let link = cut.clone();
-            let verb = Verb::Link {
-                from: from.clone(),
-                to: to.clone(),
-                link,
-            };
-            self.put(at, verb);
-            let link = self.base.clone();
-            let late = if self.rng.chance(200) {
-                self.fault_duration()
-            } else {
-                Duration::ZERO
-            };
-            self.put(until + late, Verb::Link { from, to, link });
-        }
-    }
-
-    fn one_way(&mut self, at: Duration, until: Duration) {
-        let (from, to) = (vec![self.node()], vec![self.node()]);
-        let only = self.pick_link();
-        let link = Link {
-            only,
-            cut: self.rng.chance(600),
-            loss: 700,
-            len_max: if self.rng.chance(300) {
-                600
-            } else {
-                usize::MAX
-            },
-            ..self.base.clone()
-        };
-        self.put(
-            at,
-            Verb::Link {
-                from: from.clone(),
-                to: to.clone(),
-                link,
-            },
-        );
-        let link = self.base.clone();
-        self.put(until, Verb::Link { from, to, link });
-    }
-
-    fn degrade_links(&mut self, at: Duration, until: Duration) {
-        let small = |rng: &mut Rng| u32::try_from(rng.below(250)).expect("the number is small");
-        let only = self.pick_link();
-        let link = Link {
-            only,
-            loss: small(&mut self.rng),
-            duplicate: small(&mut self.rng),
-            reorder: small(&mut self.rng),
-            jitter: self.base.jitter * 4,
-            ..self.base.clone()
-        };
-        let (from, to) = (self.nodes.clone(), self.nodes.clone());
-        self.put(at, Verb::Link { from, to, link });
-        self.restore_links(until);
-    }
-
-    /// Applies a verb in the middle of a membership change.
-    fn at_phase(&mut self, at: Duration, node: NodeId) {
-        let phases = [
-            PhaseName::Gather,
-            PhaseName::Commit,
-            PhaseName::Recovery,
-            PhaseName::Operational,
-        ];
-        let phase = *self.rng.pick(&phases);
-        let other = self.node();
-        let link = Link {
-            cut: true,
-            ..self.base.clone()
-        };
-        let then = match self.rng.below(4) {
-            0 => Verb::Crash(other),
-            1 => Verb::Pause(other),
-            2 => Verb::Link {
-                from: vec![node],
-                to: vec![other],
-                link,
-            },
-            _ => Verb::Link {
-                from: self.nodes.clone(),
-                to: vec![other],
-                link,
-            },
-        };
-        let then = Box::new(then);
-        self.put(at, Verb::When { node, phase, then });
-        let late = self.fault_duration();
-        self.put(at + late, Verb::Resume(other));
-        self.start(at + late, other, Store::Kept);
-        if self.rng.chance(700) {
-            self.restore_links(at + late);
         }
     }
 

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
+use ringwright_faults::{Fault, FaultKind, Rhythm};
 use ringwright_node::Instant;
 use ringwright_node::ring::{Cause, Mode};
 use ringwright_sims::check::failover::{self, Failover};
-use ringwright_sims::script::Verb;
-use ringwright_sims::{Call, Cluster, Rng, Step, World};
+use ringwright_sims::schedule::script_of;
+use ringwright_sims::script::{Link, Verb};
+use ringwright_sims::{Call, Cluster, Rng, World};
 
 use super::patience::{assert_held, managed, run};
-use super::{ADDRESS, configuration, is_down, n, restart};
+use super::{ADDRESS, configuration, is_down, n};
 use crate::patience::{conf, settings};
 use crate::slow::distant;
 
@@ -17,73 +19,12 @@ const fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// A fault of one node that goes on until the end of the run.
-#[derive(Clone, Copy, Debug)]
-enum Lasting {
-    /// The node has left before the holder is lost. The other faults are compared with this.
-    Gone,
-    /// The daemon crashes with this period, and is started again at once.
-    CrashLoop(Duration),
-    /// The cable is out for this long, and then in for as long.
-    LooseCable(Duration),
-    /// A kind of call never returns.
-    Blocked(Call),
-}
-
-/// A cluster of five in which one node has a lasting fault.
-struct Sick {
-    cluster: Cluster,
-    /// The node with the fault.
-    node: u32,
-    fault: Lasting,
-    /// When the fault next changes.
-    next: Instant,
-    /// The number of changes so far.
-    changes: u32,
-}
-
-impl Sick {
-    fn change(&mut self) {
-        let (c, node) = (&mut self.cluster, self.node);
-        self.changes += 1;
-        let period = match self.fault {
-            Lasting::Gone => {
-                c.leave(node);
-                Duration::from_hours(1)
-            }
-            Lasting::CrashLoop(period) => {
-                restart(c.crash(node), node);
-                period
-            }
-            Lasting::LooseCable(period) => {
-                let is_out = self.changes % 2 == 1;
-                c.apply(&if is_out {
-                    Verb::Down(n(node))
-                } else {
-                    Verb::Up(n(node))
-                });
-                period
-            }
-            Lasting::Blocked(call) => {
-                c.environment().blocked.insert(node, call);
-                Duration::from_hours(1)
-            }
-        };
-        self.next = c.now() + period;
-    }
-
-    /// Lets time pass until `is_over` holds, but for at most `time`.
-    fn pass(&mut self, time: Duration, is_over: impl Fn(&Step) -> bool) {
-        let end = self.cluster.now() + time;
-        while self.cluster.now() < end {
-            if self.cluster.now() >= self.next {
-                self.change();
-            }
-            let left = self.next.min(end).since(self.cluster.now());
-            if self.cluster.within(left, &is_over) {
-                return;
-            }
-        }
+/// Returns a fault of one node that outlasts the run.
+fn lasting(kind: FaultKind, host: u32, rhythm: Option<Rhythm>) -> Fault {
+    let time = Duration::ZERO..Duration::from_mins(3);
+    Fault {
+        rhythm,
+        ..Fault::new(kind, host, time)
     }
 }
 
@@ -91,32 +32,36 @@ impl Sick {
 fn fail_over(
     totem: &str,
     seed: u64,
-    (node, fault): (u32, Lasting),
+    fault: &Fault,
     after: Duration,
 ) -> (Cluster, std::ops::Range<Instant>) {
-    let mut cluster = Cluster::started(settings(&conf(5, totem), &[], seed).with_resources());
-    run(&mut cluster, ADDRESS);
+    let mut c = Cluster::started(settings(&conf(5, totem), &[], seed).with_resources());
+    run(&mut c, ADDRESS);
     // libknet is slow to notice anything in its first seconds.
-    let next = cluster.pass(Duration::from_secs(10)).now();
-    let mut sick = Sick {
-        cluster,
-        node,
-        fault,
-        next,
-        changes: 0,
-    };
-    sick.pass(after, |_| false);
+    c.pass(Duration::from_secs(10));
+    if fault.kind == FaultKind::BlockedCall {
+        let calls = [Call::Action, Call::Renewal, Call::Revocation, Call::Store];
+        c.environment()
+            .blocked
+            .insert(fault.host, *Rng::new(!seed).pick(&calls));
+    } else {
+        c.play(script_of(
+            std::slice::from_ref(fault),
+            c.settings(),
+            &Link::default(),
+        ));
+    }
     assert_eq!(
-        sick.cluster.holders("ClusterIP"),
+        c.pass(after).holders("ClusterIP"),
         [1],
-        "{totem}, seed {seed}, {fault:?}"
+        "{totem}, seed {seed}, {fault}"
     );
-    let lost = sick.cluster.apply(&Verb::Down(n(1))).crash(1).now();
-    sick.pass(Duration::from_mins(2), |c| {
+    let lost = c.apply(&Verb::Down(n(1))).crash(1).now();
+    c.within(Duration::from_mins(2), |c| {
         c.holders("ClusterIP").iter().any(|id| *id != 1)
     });
-    let end = sick.cluster.now();
-    (sick.cluster, lost..end)
+    let end = c.now();
+    (c, lost..end)
 }
 
 #[test]
@@ -132,18 +77,28 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
             "transport: knet\ntoken: 1000",
         ]);
         let period = millis(300) + rng.duration(millis(6000));
-        let blocked = *rng.pick(&[Call::Action, Call::Renewal, Call::Revocation, Call::Store]);
-        let fault = *rng.pick(&[
-            (5, Lasting::CrashLoop(period)),
-            (2, Lasting::CrashLoop(period)),
-            (5, Lasting::LooseCable(period)),
-            (2, Lasting::LooseCable(period)),
-            (5, Lasting::Blocked(blocked)),
+        let rhythm = |present| {
+            Some(Rhythm {
+                present,
+                absent: period,
+            })
+        };
+        let (crash_loop, loose_cable) = (rhythm(Duration::ZERO), rhythm(period));
+        let (kind, host, rhythm) = *rng.pick(&[
+            (FaultKind::Kill, 5, crash_loop),
+            (FaultKind::Kill, 2, crash_loop),
+            (FaultKind::Unplug, 5, loose_cable),
+            (FaultKind::Unplug, 2, loose_cable),
+            (FaultKind::BlockedCall, 5, None),
         ]);
-        let after = millis(8000) + rng.duration(period * 2);
-        let (calm, time) = fail_over(totem, seed, (fault.0, Lasting::Gone), after);
+        let (fault, after) = (
+            lasting(kind, host, rhythm),
+            millis(8000) + rng.duration(period * 2),
+        );
+        // For comparison, the same node has left before the holder is lost.
+        let (calm, time) = fail_over(totem, seed, &lasting(FaultKind::Stop, host, None), after);
         let calm = failover::duration(calm.world().history(), "ClusterIP", &time);
-        let (mut c, time) = fail_over(totem, seed, fault, after);
+        let (mut c, time) = fail_over(totem, seed, &fault, after);
         assert_eq!(c.verdict(), Ok(()), "seed {seed}");
         let failover = Failover {
             resource: "ClusterIP",
@@ -155,7 +110,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
         let verdict = failover.check(c.world().history());
         if verdict == Ok(false) {
             println!(
-                "the ring took long to change: seed {seed}, {totem:?}, {fault:?}, {:?}",
+                "the ring took long to change: seed {seed}, {totem:?}, {fault}, {:?}",
                 time.end.since(time.start)
             );
             slow_rings += 1;
@@ -168,7 +123,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
                 }
             }
             late.push(format!(
-                "RINGWRIGHT_SEED={seed}: {totem:?}, {fault:?}: {}",
+                "RINGWRIGHT_SEED={seed}: {totem:?}, {fault}: {}",
                 violation.details
             ));
         }

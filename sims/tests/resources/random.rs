@@ -5,8 +5,10 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use ringwright_faults::{FaultKind, Storm};
 use ringwright_node::manager::{Change, ChangeError, Manager};
 use ringwright_node::{Instant, Node};
+use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::Link;
 use ringwright_sims::{Call, Cluster, Rng, Step, World};
 
@@ -30,6 +32,15 @@ const STARTS_MAX: usize = 30;
 
 /// The number of times that a change is retried without quorum.
 const RETRIES_MAX: u32 = 9;
+
+/// The faults of networks and of processes that go on, and the faults that end a process.
+const INTERRUPTIONS: &[FaultKind] = &[
+    FaultKind::Pause,
+    FaultKind::Cut,
+    FaultKind::Partition,
+    FaultKind::ManyCuts,
+];
+const ENDS: &[FaultKind] = &[FaultKind::Kill, FaultKind::Stop];
 
 /// A schedule, with a log of its events for debugging.
 struct Story {
@@ -89,18 +100,41 @@ impl Story {
         (story, cluster)
     }
 
-    /// Ends all cuts. Some datagrams are still lost, and some arrive late.
-    fn restore_links(&self, c: &mut Cluster) {
-        let all = nodes(c);
-        let link = Link {
+    /// Returns the properties of a path without faults. Some datagrams are still lost, and some arrive late.
+    fn link(&self) -> Link {
+        Link {
             loss: self.loss,
             delay: Duration::from_micros(100),
             jitter: Duration::from_millis(1),
             reorder: 50,
             late: Duration::from_millis(200),
             ..Link::default()
+        }
+    }
+
+    fn restore_links(&self, c: &mut Cluster) {
+        let all = nodes(c);
+        c.link(&all, &all, self.link());
+    }
+
+    /// Draws this many faults, which begin within `time` from now.
+    fn draw_faults(&mut self, c: &mut Cluster, count: u64, time: Duration) {
+        let ends = if self.troubles.have(Trouble::NoRestarts) {
+            &[]
+        } else {
+            ENDS
         };
-        c.link(&all, &all, link);
+        let lengths = [2, 10, 40].map(Duration::from_secs);
+        let storm = Storm::new(
+            c.settings().nodes,
+            &[INTERRUPTIONS, ends].concat(),
+            Duration::ZERO..time,
+            &lengths,
+        );
+        let faults = storm.overlapping(&mut self.rng, count);
+        self.log
+            .extend(faults.iter().map(|fault| format!("{} + {fault}", c.now())));
+        c.play(script_of(&faults, c.settings(), &self.link()));
     }
 
     fn pick(&mut self, c: &Cluster) -> u32 {
@@ -158,40 +192,14 @@ impl Story {
         c.pass(self.rng.duration(Duration::from_millis(longest)));
     }
 
-    /// Causes a random event.
-    fn inject_event(&mut self, c: &mut Cluster) {
+    /// Lets an operator do something at random.
+    fn operate(&mut self, c: &mut Cluster) {
         let id = self.pick(c);
-        let other = self.pick(c);
-        let (is_down, is_paused) = (is_down(c.world(), id), c.world().is_paused(n(id)));
-        let runs = !is_down && !is_paused;
+        let runs = !is_down(c.world(), id) && !c.world().is_paused(n(id));
         let no_restarts = self.troubles.have(Trouble::NoRestarts);
         let verb = match self.rng.below(10) {
             0 | 2 | 9 if no_restarts => self.interrupt_start(c, id),
             1 | 7 | 8 if !self.troubles.all.is_empty() => self.interrupt_start(c, id),
-            0 if runs => {
-                c.crash(id);
-                "kill"
-            }
-            1 if runs => {
-                c.freeze(id);
-                "pause"
-            }
-            2 if runs => {
-                c.leave(id);
-                "leave"
-            }
-            3 => {
-                c.isolate(&[id]);
-                "isolate"
-            }
-            4 => {
-                c.isolate(&[id, other]);
-                "split off, with another,"
-            }
-            5 => {
-                self.restore_links(c);
-                "heal all links, not only those of"
-            }
             6 if runs => {
                 c.remove_resources(id);
                 "remove the address from"
@@ -209,15 +217,7 @@ impl Story {
                 c.request(id, all);
                 "clean up at"
             }
-            _ if is_paused => {
-                c.resume(id);
-                "resume"
-            }
-            _ if is_down => {
-                restart(c, id);
-                "start"
-            }
-            _ => "leave alone",
+            _ => return,
         };
         self.log.push(format!("{}: {verb} {id}", c.now()));
     }
@@ -274,7 +274,9 @@ impl Story {
             }
             self.troubles.configure(c);
         }
-        for _ in 0..self.rng.below(14) {
+        let (steps, pause_max) = (self.rng.below(14), if is_slow { 9_000 } else { 5_000 });
+        self.draw_faults(c, steps / 2, Duration::from_millis(steps * pause_max / 2));
+        for _ in 0..steps {
             if self.troubles.have(Trouble::ChangingMode) {
                 self.change_mode(c);
             }
@@ -284,8 +286,8 @@ impl Story {
             if self.troubles.have(Trouble::ChangingOptions) {
                 self.change_option(c);
             }
-            self.inject_event(c);
-            let pause = 20 + self.rng.below(if is_slow { 9_000 } else { 5_000 });
+            self.operate(c);
+            let pause = 20 + self.rng.below(pause_max);
             c.pass(Duration::from_millis(pause));
         }
         self.end_faults(c);
@@ -295,7 +297,7 @@ impl Story {
     fn end_faults(&mut self, c: &mut Cluster) {
         self.log.push(format!("{}: end of faults", c.now()));
         self.loss = 0;
-        c.environment().blocked.clear();
+        c.play(Vec::new()).environment().blocked.clear();
         self.restore_links(c);
         // If each renewal takes up to 0.4 s, about one lease a day expires without a fault.
         set_work(c, Duration::from_millis(100));
@@ -304,8 +306,8 @@ impl Story {
             restart(c, id);
         }
         // Leaving nodes go first.
-        while let Some(id) = leaving(c) {
-            let gone = c.within(PLACEMENT_LIMIT, |c| is_down(c, id));
+        while let Some(id) = nodes(c).into_iter().find(|id| is_leaving(c.world(), *id)) {
+            let gone = c.within(PLACEMENT_LIMIT, |c| !is_leaving(c, id));
             assert!(gone, "node {id} does not leave\n{}", self.log.join("\n"));
         }
         // Several may have left meanwhile.
@@ -367,13 +369,9 @@ impl Story {
     }
 }
 
-/// Returns a node that is leaving.
-fn leaving(c: &Cluster) -> Option<u32> {
-    let leaves = |id: &u32| {
-        let manager = c.world().node(n(*id)).and_then(Node::manager);
-        manager.is_some_and(Manager::is_leaving)
-    };
-    nodes(c).into_iter().find(leaves)
+fn is_leaving(world: &Step, id: u32) -> bool {
+    let manager = world.node(n(id)).and_then(Node::manager);
+    manager.is_some_and(Manager::is_leaving)
 }
 
 /// Cleans up like an operator once all faults are over.

@@ -2,8 +2,11 @@
 
 use std::time::Duration;
 
+use ringwright_faults::{FaultKind, Storm};
 use ringwright_node::manager::{Change, Presence};
 use ringwright_node::ring::timing::{Timing, TimingKeys};
+use ringwright_sims::schedule::script_of;
+use ringwright_sims::script::Link;
 use ringwright_sims::{Cluster, Rng, Step};
 
 use super::fencing::{WEB, device};
@@ -217,27 +220,29 @@ fn the_option_needs_partitions_that_stop_their_services() {
     );
 }
 
-/// Causes a random fault, or ends one.
-fn disturb(c: &mut Cluster, rng: &mut Rng) {
-    let (id, other) = (*rng.pick(&nodes(c)), *rng.pick(&nodes(c)));
+/// The faults of random schedules.
+const KINDS: [FaultKind; 7] = [
+    FaultKind::Kill,
+    FaultKind::QuickRestart,
+    FaultKind::Pause,
+    FaultKind::Stop,
+    FaultKind::Cut,
+    FaultKind::Partition,
+    FaultKind::ManyCuts,
+];
+
+/// Lets an operator do something at random, or changes how long the service takes to stop.
+fn operate(c: &mut Cluster, rng: &mut Rng) {
+    let id = *rng.pick(&nodes(c));
     let runs = !is_down(c.world(), id) && !c.world().is_paused(n(id));
-    match rng.below(12) {
-        0 if runs => _ = c.crash(id),
-        1 if runs => restart(c.crash(id), id),
-        2 if runs => _ = c.pause(id, rng.duration(TIMEOUT * 2)),
-        3 if runs => _ = c.leave(id),
-        4 | 5 => {
-            let holder = c.holders("web").first().copied();
-            c.isolate(&[holder.unwrap_or(id), other]);
-        }
-        6 => _ = c.heal(),
-        7 => {
+    match rng.below(8) {
+        0 => {
             _ = c
                 .environment()
                 .delays
                 .insert("stop web".into(), rng.duration(seconds(30)));
         }
-        8 if runs => {
+        1 if runs => {
             _ = c.request(
                 id,
                 Change::Cleanup {
@@ -246,12 +251,12 @@ fn disturb(c: &mut Cluster, rng: &mut Rng) {
                 },
             );
         }
-        9 if runs => {
+        2 if runs => {
             let timeout = ("stonith-watchdog-timeout", *rng.pick(&["1s", "20s", "45s"]));
             let maintenance = ("maintenance-mode", *rng.pick(&["false", "false", "true"]));
             c.request(id, configuration(&[timeout, maintenance], WEB));
         }
-        _ => restart(c, id),
+        _ => {}
     }
 }
 
@@ -264,8 +269,21 @@ fn no_schedule_runs_a_service_twice() {
         let mut rng = Rng::new(seed);
         let count = *rng.pick(&[3, 3, 5]);
         let mut c = cluster(count, seed, count);
-        for _ in 0..12 {
-            disturb(&mut c, &mut rng);
+        let mut storm = Storm::new(
+            count,
+            &KINDS,
+            seconds(0)..seconds(70),
+            &[TIMEOUT * 2, seconds(60)],
+        );
+        // The service runs on node 1 at first, and then on node 2.
+        storm.victims.extend([1, 1, 2]);
+        c.play(script_of(
+            &storm.overlapping(&mut rng, 6),
+            c.settings(),
+            &Link::default(),
+        ));
+        for _ in 0..16 {
+            operate(&mut c, &mut rng);
             let longest = *rng.pick(&[1, 6, 30]);
             c.pass(rng.duration(seconds(longest)));
         }

@@ -3,7 +3,9 @@
 use std::io::read_to_string;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, ExitCode};
+use std::time::Duration;
 
+use ringwright_faults::{FaultKind, Rng, Storm};
 use ringwright_testbed::{HUB, Hosts};
 
 const USAGE: &str = "\
@@ -22,6 +24,9 @@ Creates hosts on this machine, each with its own network, processes and director
   hosts loss I PERCENT            drop this share of incoming UDP packets on host I; 0 ends it
   hosts poweroff I, poweron I     remove a host but for its files, create it again
   hosts dir I                     print the host's directory: etc, run, varlib, pcmk, shm, log
+  hosts draw SEED N COUNT KINDS WITHIN LENGTHS
+                                  print COUNT random faults of N hosts as lines of JSON, without causing them. They begin WITHIN so
+                                  many ms, and last up to one of LENGTHS ms. KINDS and LENGTHS are separated by commas
 
 LAB names a set of hosts (default: lab). Sets are isolated from each other. LAB_DIR is where their directories are made.";
 
@@ -72,10 +77,33 @@ fn main() -> ExitCode {
         ["poweroff", host] => hosts.power_off(number(host)),
         ["poweron", host] => hosts.power_on(number(host)),
         ["dir", host] => println!("{}", hosts.dir(number(host)).display()),
+        ["draw", seed, count, faults, kinds, within, lengths] => {
+            let millis = |word| Duration::from_millis(number(word) as u64);
+            let kinds = FaultKind::named(kinds).unwrap_or_else(|error| panic!("{error}"));
+            let lengths: Vec<_> = lengths.split(',').map(millis).collect();
+            let count = u32::try_from(number(count)).expect("few hosts");
+            let storm = Storm::new(count, &kinds, Duration::ZERO..millis(within), &lengths);
+            print_faults(storm, number(seed) as u64, number(faults) as u64);
+        }
         _ => {
             eprintln!("{USAGE}");
             return ExitCode::from(2);
         }
     }
     ExitCode::SUCCESS
+}
+
+fn print_faults(mut storm: Storm, seed: u64, count: u64) {
+    // Some faults hit several hosts at once.
+    storm.bunching = (300, Duration::from_millis(1));
+    for fault in storm.overlapping(&mut Rng::new(seed), count) {
+        let line = serde_json::json!({
+            "kind": fault.kind.name(),
+            "host": fault.host,
+            "start": fault.time.start.as_secs_f64(),
+            "end": fault.time.end.as_secs_f64(),
+            "paths": fault.paths(storm.hosts),
+        });
+        println!("{line}");
+    }
 }

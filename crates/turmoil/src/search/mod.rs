@@ -11,8 +11,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, thread};
 
+use ringwright_faults::FaultKind;
+
 use crate::seeds::{self, SEED};
-pub use fault::{Fault, FaultKind};
+pub use fault::Fault;
 pub use trial::{Roster, Trial};
 
 /// The environment variable that selects some of a seed's faults, by their numbers.
@@ -78,7 +80,14 @@ impl Search {
     }
 
     /// Sets the kinds of faults. Default: [`FaultKind::USUAL`].
+    ///
+    /// # Panics
+    /// Panics if a kind is hidden from the documentation. Only ringwright's own tests can cause such faults.
     pub fn faults(mut self, kinds: &[FaultKind]) -> Self {
+        for kind in kinds {
+            let is_supported = fault::SUPPORTED.iter().any(|set| set.contains(kind));
+            assert!(is_supported, "a search can't cause `FaultKind::{kind:?}`");
+        }
         self.kinds = kinds.to_vec();
         self
     }

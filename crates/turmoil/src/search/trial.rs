@@ -6,12 +6,12 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright_faults::{FaultKind, NARROW_KBIT, Rng, SLOW_SYNC, Storm, minority, swarm};
 use turmoil::{Builder, Sim};
 
-use super::fault::{Fault, FaultKind};
+use super::fault::{EXCHANGES, Fault, OFF, SPARE};
 use crate::disk::Files;
 use crate::hosts::Hosts;
-use crate::rng::Rng;
 
 /// The time before the first fault, the time in which faults begin, and the time after the last one has ended.
 const WARM_UP: Duration = Duration::from_secs(2);
@@ -23,9 +23,8 @@ const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 
-const SLOW_SYNC: Duration = Duration::from_secs(2);
 /// The bytes per second of a narrow link.
-const NARROW: u32 = 250_000;
+const NARROW: u32 = NARROW_KBIT * 1000 / 8;
 const RESIZE_TIME: Duration = Duration::from_secs(24);
 
 /// The hosts that the operator has listed as the cluster's members, for a program to read at its start.
@@ -68,8 +67,7 @@ impl Trial {
         let mut rng = Rng::new(seed);
         let hosts = Hosts::new(rng.bits());
         hosts.set_clock_error(*rng.pick(&[0, 100, 10_000]));
-        let count = if kinds.is_empty() { 0 } else { rng.range(1, 5) };
-        let kinds: Vec<_> = (0..count).map(|_| *rng.pick(kinds)).collect();
+        let kinds = swarm(&mut rng, kinds, 5);
         if kinds.contains(&FaultKind::SecondProcess) {
             hosts.prepare_second_processes();
         }
@@ -131,7 +129,7 @@ impl Trial {
         software: impl Fn() -> F + 'a,
     ) {
         let software = Rc::new(software);
-        if self.kinds.iter().any(|it| FaultKind::SPARE.contains(it)) {
+        if self.kinds.iter().any(|it| SPARE.contains(it)) {
             let (software, may_boot, spare) =
                 (software.clone(), self.may_boot_spare.clone(), spare(name));
             self.hosts.add(sim, &spare, move || {
@@ -216,53 +214,36 @@ impl Trial {
         if names.is_empty() || kinds.is_empty() {
             return;
         }
-        let mut victims = names.clone();
-        if names.len() > 2 && kinds.iter().any(|it| it.hits_one_host()) && rng.chance(500) {
-            kinds.retain(|it| it.hits_one_host());
-            victims = (0..(names.len() - 1) / 2)
-                .map(|_| rng.pick(names).clone())
-                .collect();
-            self.spared = names
-                .iter()
-                .filter(|it| !victims.contains(it))
-                .cloned()
-                .collect();
+        let hosts = u32::try_from(names.len()).expect("few hosts");
+        let name = |host: u32| names[host as usize - 1].clone();
+        let mut storm = Storm {
+            // Nothing can be promised if a majority loses data.
+            damaged_max: (names.len().max(3) - 1) / 2,
+            exclusive: &[&[FaultKind::Resize], EXCHANGES],
+            ..Storm::new(
+                hosts,
+                kinds,
+                start..start + STORM,
+                &LENGTHS.map(Duration::from_millis),
+            )
+        };
+        if hosts > 2 && kinds.iter().any(|it| it.hits_one_host()) && rng.chance(500) {
+            storm.kinds.retain(|it| it.hits_one_host());
+            storm.victims = minority(rng, hosts);
+            let spared = (1..=hosts).filter(|it| !storm.victims.contains(it));
+            self.spared = spared.map(name).collect();
         }
-        let mut starts: Vec<_> = (0..rng.range(1, 8))
-            .map(|_| start + rng.duration(STORM))
-            .collect();
-        starts.sort_unstable();
-        // Nothing can be promised if a majority loses data.
-        let mut damaged: Vec<String> = Vec::new();
-        for (number, start) in starts.into_iter().enumerate() {
-            let (kind, mut host) = (*rng.pick(kinds), rng.pick(&victims).clone());
-            if kind.loses_data() && !damaged.contains(&host) {
-                if damaged.len() < (names.len().max(3) - 1) / 2 {
-                    damaged.push(host.clone());
-                } else {
-                    host.clone_from(&damaged[0]);
-                }
-            }
-            let others = names.iter().filter(|it| **it != host || names.len() == 1);
-            let other = (*rng.pick(&others.collect::<Vec<_>>())).clone();
-            let longest = Duration::from_millis(*rng.pick(&LENGTHS));
-            let mut length = Duration::from_millis(1) + rng.duration(longest);
-            if self
-                .faults
-                .iter()
-                .any(|it| kind.excludes().contains(&it.kind))
-            {
-                continue;
-            }
-            if kind == FaultKind::Resize {
-                length = RESIZE_TIME;
+        let count = rng.range(1, 8);
+        for (number, mut drawn) in storm.overlapping(rng, count).into_iter().enumerate() {
+            if drawn.kind == FaultKind::Resize {
+                drawn.time.end = drawn.time.start + RESIZE_TIME;
             }
             self.faults.push(Fault {
                 number,
-                kind,
-                hosts: [host, other],
-                time: start..start + length,
-                seed: rng.bits(),
+                kind: drawn.kind,
+                hosts: [drawn.host, drawn.other].map(name),
+                time: drawn.time.clone(),
+                drawn,
             });
         }
     }
@@ -279,7 +260,7 @@ impl Trial {
     /// Returns true if the faults that last at `at` keep the host at this place off.
     fn is_off(&self, at: Duration, place: usize) -> bool {
         let name = &self.names[place];
-        self.has(at, name, FaultKind::OFF)
+        self.has(at, name, OFF)
             || self.during(at).any(|it| match it.kind {
                 FaultKind::Blackout => true,
                 FaultKind::Resize => it
@@ -299,16 +280,12 @@ impl Trial {
         old_disk: &mut Option<Box<dyn FnOnce()>>,
     ) {
         use FaultKind as K;
-        let Some(fault) = self
-            .faults
-            .iter()
-            .find(|it| it.kind.excludes().contains(&K::Twin))
-        else {
+        let Some(fault) = self.faults.iter().find(|it| EXCHANGES.contains(&it.kind)) else {
             return;
         };
         let (name, Range { start, end }) = (&*fault.hosts[0], &fault.time);
         let (disk, spare) = (self.hosts.disk(name), spare(name));
-        if K::SPARE.contains(&fault.kind) && [*start, *end].contains(&at) {
+        if SPARE.contains(&fault.kind) && [*start, *end].contains(&at) {
             let address = sim.lookup(if at == *start { &spare } else { name });
             for other in self.names.iter().filter(|it| *it != name) {
                 self.hosts.system(other).set_alias(name, address);
@@ -384,9 +361,9 @@ impl Trial {
                 .filter(|it| it.time.start == at && it.hosts[0] == *name)
             {
                 match fault.kind {
-                    K::FlippedBit => disk.flip_bit(fault.seed),
+                    K::FlippedBit => disk.flip_bit(fault.drawn.seed),
                     K::Wiped => disk.restore(Files::default()),
-                    K::LostEnd => disk.lose_end(fault.seed),
+                    K::LostEnd => disk.lose_end(fault.drawn.seed),
                     K::OldBackup => disk.restore(backups[name].clone()),
                     K::ForeignDisk => {
                         disk.restore(self.foreign.get(name).cloned().unwrap_or_default());
@@ -403,19 +380,15 @@ impl Trial {
 
     fn change_links(&self, sim: &Sim<'_>, at: Duration) {
         use FaultKind as K;
-        let is_cut = |at, from: &String, to: &String| {
-            let is_pair = |it: &Fault| it.hosts.contains(from) && it.hosts.contains(to);
-            self.has(at, from, &[K::Cut, K::Mute])
-                || self.has(at, to, &[K::Cut, K::Deaf])
-                || self
-                    .during(at)
-                    .any(|it| it.kind == K::CutFromOne && is_pair(it))
+        let is_cut = |at, from, to| {
+            self.during(at)
+                .any(|it| it.kind.cuts() && it.drawn.hits(from, to))
         };
-        for (place, one) in self.names.iter().enumerate() {
-            for other in &self.names[..place] {
+        for (here, one) in (1..).zip(&self.names) {
+            for (there, other) in (1..here).zip(&self.names) {
                 let link = |at| {
                     let is_held = [one, other].iter().any(|it| self.has(at, it, &[K::Stall]));
-                    (is_held, is_cut(at, one, other), is_cut(at, other, one))
+                    (is_held, is_cut(at, here, there), is_cut(at, there, here))
                 };
                 if link(at) != link(just_before(at)) {
                     set_link(sim, one, other, link(at));

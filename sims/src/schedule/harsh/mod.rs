@@ -3,21 +3,22 @@
 //! Each seed leaves most kinds of fault out altogether: Groce and others, "Swarm Testing". That a spared majority has to go on
 //! serving while the faults last is the liveness mode of `TigerBeetle`'s simulator.
 
-mod fault;
 mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
+use ringwright_faults::{Fault, FaultKind, Storm, swarm};
 use ringwright_node::ring::FailureDetection;
 use ringwright_node::{Instant, NodeId};
 
+use super::faults::{Network, starve};
 use super::{Plan, Service};
 use crate::Rng;
 use crate::check::healthy::Healthy;
 use crate::script::{Script, Store, Verb};
-use fault::{Draft, Fault};
-use world::World;
+use world::{SMALLER, WHOLE, World};
 
 const GROUP: &str = "probes";
 const ADDRESS: &str = "address";
@@ -35,6 +36,44 @@ const WAIT_LEASED: Duration = Duration::from_millis(20);
 
 /// The slowest ring whose relays are always found before a fast ring gives up on a path.
 const RELAY_ROTATION_MAX: Duration = Duration::from_millis(60);
+
+/// The faults that every ring sits out if they are short. Source: docs/operating/node.md, "Failure detection".
+const HARMLESS: &[FaultKind] = &[
+    FaultKind::SlowDisk,
+    FaultKind::Pause,
+    FaultKind::Busy,
+    FaultKind::FilteredPings,
+    FaultKind::OneLink,
+    FaultKind::Queue,
+];
+
+/// The faults that a patient ring also sits out if they are short.
+const OUTAGES: &[FaultKind] = &[
+    FaultKind::Stall,
+    FaultKind::Unplug,
+    FaultKind::Cut,
+    FaultKind::Deaf,
+    FaultKind::Mute,
+    FaultKind::CutFromOne,
+    FaultKind::OneWayCut,
+    FaultKind::ManyCuts,
+];
+
+/// The faults that may cost their victim its place, however short they are.
+const HARMFUL: &[FaultKind] = &[
+    FaultKind::Crash,
+    FaultKind::Kill,
+    FaultKind::QuickRestart,
+    FaultKind::Stop,
+    FaultKind::Wiped,
+    FaultKind::Loss,
+    FaultKind::Delay,
+    FaultKind::NarrowLink,
+    FaultKind::ShortQueue,
+    FaultKind::LatePackets,
+    FaultKind::Corosync,
+    FaultKind::Stranger,
+];
 
 /// Whom the faults hit, and how hard.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -65,9 +104,8 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         world: &world,
         rng,
         script: Vec::new(),
-        drawn: BTreeSet::new(),
+        faults: Vec::new(),
         changes: BTreeSet::new(),
-        delays: BTreeMap::new(),
     };
     let boot = draft.boot();
     let length = world.round() * ROUNDS;
@@ -81,21 +119,24 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
         .copied()
         .filter(|it| !victims.contains(it))
         .collect();
+    draft.cause_faults();
     for &node in spared.iter().filter(|_| !world.wait.is_zero()) {
-        draft.starve(node, Duration::ZERO..length, world.wait);
+        for (at, verb) in starve(&mut draft.rng, node, &(Duration::ZERO..length), world.wait) {
+            draft.put(at, verb);
+        }
     }
     draft.work(length);
     let is_home_safe = spared.contains(&home) && world.wait <= WAIT_LEASED;
     let healthy = Healthy {
         keeps_resources: is_home_safe || reach == Reach::Brief && is_patient,
         nodes: if reach == Reach::Brief { all } else { spared },
+        limit: limit(&world, &draft.faults),
         changes: draft.changes,
-        limit: limit(&world, draft.delays.values().sum()),
     };
-    let faults = draft
-        .drawn
+    let drawn: BTreeSet<_> = draft.faults.iter().map(|it| (it.kind, it.host)).collect();
+    let faults = drawn
         .iter()
-        .map(|(fault, node)| format!("; {fault:?} of n{node}"));
+        .map(|(kind, host)| format!("; {} of n{host}", kind.name()));
     let description = [world.to_string()].into_iter().chain(faults).collect();
     let mut script = draft.script;
     script.push((Instant::ZERO + length, Verb::Forget(world.settings.ids())));
@@ -117,8 +158,15 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     }
 }
 
-/// Returns how long a message may wait for changes of membership, if members add `delay` to each rotation.
-fn limit(world: &World, delay: Duration) -> Duration {
+/// Returns how long a message may wait for changes of membership, under these faults.
+fn limit(world: &World, faults: &[Fault]) -> Duration {
+    // A delayed victim may stay a member, and then delays each rotation twice.
+    let mut delays = BTreeMap::new();
+    for fault in faults.iter().filter(|it| it.kind == FaultKind::Delay) {
+        let longest = delays.entry(fault.host).or_default();
+        *longest = (fault.delay * 2).max(*longest);
+    }
+    let delay: Duration = delays.values().sum();
     // A short delay has to fit into the third round.
     let third = world.round().max(delay * CHANGE_ROTATIONS);
     world.round() * 2 + third + world.rotation() * CHANGE_ROTATIONS + world.settings.sync_time * 2
@@ -144,11 +192,60 @@ fn cib(home: NodeId, has_database: bool) -> String {
     )
 }
 
+/// A script under construction.
+struct Draft<'a> {
+    /// The machines and the network.
+    world: &'a World,
+    /// The source of all choices.
+    rng: Rng,
+    /// The verbs so far, in any order.
+    script: Script,
+    /// The faults so far.
+    faults: Vec<Fault>,
+    /// The times at which faults begin or end.
+    changes: BTreeSet<Duration>,
+}
+
 impl Draft<'_> {
+    fn put(&mut self, at: Duration, verb: Verb) {
+        self.script.push((Instant::ZERO + at, verb));
+    }
+
+    fn on_network<R>(&self, call: impl FnOnce(Network<'_>) -> R) -> R {
+        call(Network {
+            settings: &self.world.settings,
+            links: self.world.links,
+            one_link: 0,
+            usual: &|from, to| self.world.link(from, to),
+        })
+    }
+
+    /// Adds the verbs of all faults that were drawn.
+    fn cause_faults(&mut self) {
+        let mut faults = self.faults.clone();
+        faults.retain(|it| it.kind != FaultKind::Resize);
+        self.changes
+            .extend(faults.iter().flat_map(|it| [it.time.start, it.time.end]));
+        // A filter for pings only matters once the token is late, so the victim pauses before the filter ends.
+        for filter in self
+            .faults
+            .iter()
+            .filter(|it| it.kind == FaultKind::FilteredPings)
+        {
+            let Range { start, end } = filter.time;
+            let pause = end.saturating_sub(filter.delay).max(start)..end;
+            faults.push(Fault::new(FaultKind::Pause, filter.host, pause));
+        }
+        let verbs = self.on_network(|network| network.script(&faults));
+        self.script.extend(verbs);
+    }
+
     /// Returns a script that starts all nodes within a second, each with a process.
     fn boot(&mut self) -> Script {
         let all = self.world.settings.ids();
-        self.links(Duration::ZERO, (&all, &all), &|link| link);
+        for verb in self.on_network(|network| network.reset_paths()) {
+            self.put(Duration::ZERO, verb);
+        }
         for node in all {
             let (at, store) = (self.rng.duration(Duration::from_secs(1)), Store::Lost);
             self.put(at, Verb::Start { node, store });
@@ -183,78 +280,106 @@ impl Draft<'_> {
         }
     }
 
-    /// Draws one to three of these kinds, or now and then none.
-    fn swarm(&mut self, kinds: &[Fault]) -> Vec<Fault> {
-        let possible = kinds.iter().filter(|it| it.is_possible(self.world));
-        let possible: Vec<Fault> = possible.copied().collect();
-        let count = if self.rng.chance(30) {
-            0
-        } else {
-            self.rng.range(1, 3)
-        };
-        (0..count).map(|_| *self.rng.pick(&possible)).collect()
+    /// Draws one to three of the kinds that are possible in this world, or now and then none.
+    fn swarm(&mut self, kinds: &[&[FaultKind]]) -> Vec<FaultKind> {
+        let mut kinds = kinds.concat();
+        kinds.retain(|kind| match kind {
+            FaultKind::OneLink => self.world.links > 1,
+            FaultKind::Stranger => self.world.links > 0,
+            _ => true,
+        });
+        if self.rng.chance(30) {
+            kinds.clear();
+        }
+        swarm(&mut self.rng, &kinds, 3)
     }
 
-    /// Adds faults that cost no node its place, with time to recover between them. Returns their victim.
+    /// Draws faults that cost no node its place, with time to recover between them. Returns their victim.
     fn brief_faults(&mut self, length: Duration, is_patient: bool) -> Vec<NodeId> {
-        let (timing, round) = (&self.world.settings.timing, self.world.round());
-        let (outages, lapse_max) = if is_patient {
-            (Fault::OUTAGES, timing.token() / 2)
+        use FaultKind as K;
+        let (settings, round) = (&self.world.settings, self.world.round());
+        let (outages, longest) = if is_patient {
+            (OUTAGES, settings.timing.token() / 2)
         } else {
-            (&[][..], timing.silence() * 2 / 5)
+            (&[][..], settings.timing.silence() * 2 / 5)
         };
-        let kinds = self.swarm(&[Fault::HARMLESS, outages].concat());
-        let victim = *self.rng.pick(&self.world.settings.ids());
+        let (kinds, victim) = (
+            self.swarm(&[HARMLESS, outages]),
+            *self.rng.pick(&settings.ids()),
+        );
+        let storm = Storm {
+            victims: vec![victim.0],
+            delay_max: longest,
+            ..Storm::new(settings.nodes, &kinds, Duration::ZERO..length, &[longest])
+        };
         let mut at = self.rng.duration(round);
         while !kinds.is_empty() && at + round < length {
-            let (fault, lapse) = (*self.rng.pick(&kinds), self.rng.duration(lapse_max));
-            let (time, lapse) = match fault {
-                Fault::SlowDisk | Fault::FilteredPings | Fault::OneLink => (round, lapse),
-                Fault::Busy | Fault::Queue => (round, lapse / 2),
-                _ => (lapse, lapse),
-            };
-            self.fault(fault, victim, at..at + time, lapse);
-            at += time + round + self.rng.duration(round);
+            let mut fault = storm.one(&mut self.rng, at);
+            match fault.kind {
+                // These don't stop the token, so they may last.
+                K::SlowDisk | K::FilteredPings | K::OneLink => fault.time.end = at + round,
+                K::Busy | K::Queue => (fault.time.end, fault.delay) = (at + round, fault.delay / 2),
+                _ => {}
+            }
+            at = fault.time.end + round + self.rng.duration(round);
+            self.faults.push(fault);
         }
         vec![victim]
     }
 
-    /// Adds faults of any length for up to `most` victims, which it returns. Those of different victims overlap.
+    /// Draws faults of any length for up to `most` victims, which it returns. The faults of different victims overlap.
     fn lasting_faults(&mut self, length: Duration, most: usize) -> Vec<NodeId> {
-        let all = self.world.settings.ids();
+        let (settings, round) = (&self.world.settings, self.world.round());
+        let all = settings.ids();
         // One node fewer leaves the majority of an odd number as it is.
         if all.len() % 2 == 1 && self.world.wait.is_zero() && self.rng.chance(60) {
             let reloads_at = (most < all.len()).then_some(all[0]);
             self.resize(length / 10..length, reloads_at);
             return all[all.len() - 1..].to_vec();
         }
-        let mut victims: Vec<NodeId> = (0..most.min(4)).map(|_| *self.rng.pick(&all)).collect();
-        victims.sort_unstable();
-        victims.dedup();
-        let (mut kinds, round) = (self.swarm(Fault::ALL), self.world.round());
+        let victims: BTreeSet<NodeId> = (0..most.min(4)).map(|_| *self.rng.pick(&all)).collect();
+        let mut kinds = self.swarm(&[HARMLESS, OUTAGES, HARMFUL]);
         // Unless knet finds a relay in time, one end of a broken path has to go, and no node can tell which of them is to blame.
         let has_relays = self.world.links > 0 && self.world.rotation() <= RELAY_ROTATION_MAX;
-        kinds.retain(|it| *it != Fault::OnePath || has_relays || most == all.len());
-        // The token still has to get round in time: neither corosync nor we leave out a node that answers but delays it more.
-        let lapse_max =
-            self.world.settings.timing.token() / 4 / u32::try_from(victims.len()).expect("few");
-        let mut earlier = Vec::new();
-        for &victim in victims.iter().filter(|_| !kinds.is_empty()) {
-            let mut at = self.rng.duration(round);
-            // The worst time for a fault is the membership change that another one has caused.
-            if !earlier.is_empty() && self.rng.chance(600) {
-                at = *self.rng.pick(&earlier) + self.rng.duration(Duration::from_millis(400));
+        kinds.retain(|it| it.hits_one_host() || has_relays || most == all.len());
+        let lengths = [round / 30, round / 3, round, round * 5];
+        let storm = Storm {
+            victims: victims.iter().map(|it| it.0).collect(),
+            // The token still has to get round in time: neither corosync nor we leave out a node that answers but delays it more.
+            delay_max: settings.timing.token() / 4 / u32::try_from(victims.len()).expect("few"),
+            // The worst time for a fault is the change of membership that another fault has caused.
+            bunching: (600, Duration::from_millis(400)),
+            ..Storm::new(settings.nodes, &kinds, Duration::ZERO..length, &lengths)
+        };
+        self.faults = storm.in_turn(&mut self.rng, &[round / 10, round * 2]);
+        victims.into_iter().collect()
+    }
+
+    /// The operator removes the last node from all files, and later adds it again. With `reloads_at`, that node makes all reload;
+    /// otherwise they are restarted one after the other.
+    fn resize(&mut self, time: Range<Duration>, reloads_at: Option<NodeId>) {
+        let mut others = self.world.settings.ids();
+        let last = others.pop().expect("a cluster has nodes");
+        self.faults
+            .push(Fault::new(FaultKind::Resize, last.0, time.clone()));
+        let step = time.end.saturating_sub(time.start) / (2 * last.0);
+        let middle = time.start + step * last.0;
+        self.put(time.start, Verb::Leave(last));
+        for (at, name) in [(time.start, SMALLER), (middle, WHOLE)] {
+            for (turn, &node) in (1..).zip(&others) {
+                let name = name.into();
+                self.put(at, Verb::File { node, name });
+                if reloads_at.is_none() {
+                    self.put(at + step * turn, Verb::Restart(node));
+                }
             }
-            while at < length {
-                let longest = *self.rng.pick(&[round / 30, round / 3, round, round * 5]);
-                let end = length.min(at + self.rng.duration(longest));
-                let (fault, lapse) = (*self.rng.pick(&kinds), self.rng.duration(lapse_max));
-                self.fault(fault, victim, at..end, lapse);
-                earlier.extend([at, end]);
-                let rest = *self.rng.pick(&[round / 10, round * 2]);
-                at = end + Duration::from_millis(1) + self.rng.duration(rest);
+            if let Some(node) = reloads_at {
+                self.put(at + step, Verb::Reload(node));
             }
         }
-        victims
+        let back = middle + self.rng.duration(step * 2);
+        self.put(back, Verb::Restart(last));
+        self.changes
+            .extend([time.start, time.start + step, middle + step, back]);
     }
 }

@@ -3,11 +3,26 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use ringwright_faults::{Storm, minority};
 use ringwright_node::NodeId;
 use ringwright_node::coordination::replica::Replica;
 
-use super::{Fault, Kind, LEDGER, Run};
+use super::{DELAY_MAX, Kind, LEDGER, Run};
 
+/// A minority that has these faults must not slow the other nodes down.
+const SICKNESSES: &[Kind] = &[
+    Kind::Pause,
+    Kind::Pause,
+    Kind::Cut,
+    Kind::Deaf,
+    Kind::Unreliable,
+    Kind::Delay,
+    Kind::SlowDisk,
+    Kind::FullDisk,
+    Kind::Hang,
+];
+/// The delay in each direction that makes a node count as sick.
+const DISTANCE: Duration = Duration::from_millis(40);
 /// The time for which the minority is sick.
 const LENGTH: Duration = Duration::from_millis(2500);
 /// The time between two calls of each program.
@@ -49,17 +64,24 @@ impl Run {
     /// Makes a minority sick, while all programs keep calling. Fails if a healthy node has to wait for that minority.
     pub(super) fn limp(&mut self) -> Result<(), String> {
         let all: Vec<u32> = self.peers.iter().copied().collect();
-        let sick: BTreeSet<u32> = (0..all.len() / 2).map(|_| *self.rng.pick(&all)).collect();
+        let count = u32::try_from(all.len()).expect("few nodes");
+        let sick: BTreeSet<u32> = minority(&mut self.rng, count).into_iter().collect();
         for &node in &sick {
-            let kind = *self.rng.pick(Kind::SICKNESSES);
-            self.faults.push(Fault {
-                kind,
-                node,
-                other: node,
-                start: PERIOD * 2 + self.rng.duration(PERIOD),
-                end: LENGTH,
-                rhythm: kind.draw_rhythm(&mut self.rng),
-            });
+            let storm = Storm {
+                victims: vec![node],
+                limping: 500,
+                ..Storm::new(count, SICKNESSES, PERIOD * 2..PERIOD * 3, &[LENGTH])
+            };
+            for mut fault in storm.overlapping(&mut self.rng, 1) {
+                // A sequencer with a milder fault isn't replaced, and may slow the calls a little.
+                let delay = if fault.kind == Kind::Delay {
+                    DISTANCE
+                } else {
+                    DELAY_MAX
+                };
+                (fault.time.end, fault.delay, fault.share) = (LENGTH, delay, 100);
+                self.faults.push(fault);
+            }
         }
         let (start, limit) = (self.now(), self.call_time_max());
         let (mut edges, mut calls) = (self.edges(), VecDeque::new());
@@ -76,7 +98,7 @@ impl Run {
             }
             self.pass_until(next)?;
             for &node in &sick {
-                let is_sick = self.active.iter().any(|at| self.faults[*at].node == node);
+                let is_sick = self.active.iter().any(|at| self.faults[*at].host == node);
                 if is_sick
                     && self.ledger(node).status().sequencer == Some(node)
                     && replaced.insert(node)

@@ -10,15 +10,49 @@ use std::fmt::Write;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use ringwright_faults::{Fault, FaultKind as Kind, SLOW_SYNC, Storm, minority, swarm};
 use ringwright_node::coordination::registry::{Command, Loss};
 use ringwright_node::coordination::replica::Trust;
 use ringwright_node::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_node::{Instant, NodeId};
 use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
+use ringwright_sims::schedule::link_under;
 use ringwright_sims::script::{Link, Store, Verb};
 use ringwright_sims::{Rng, Settings, Step, World};
 
-use super::fault::{DISTANCE, Fault, Kind};
+/// The faults that may hit any machine.
+const MACHINES: &[Kind] = &[
+    Kind::Crash,
+    Kind::Blackout,
+    Kind::Pause,
+    Kind::Cut,
+    Kind::CutFromOne,
+    Kind::Deaf,
+    Kind::ManyCuts,
+    Kind::Unreliable,
+    Kind::Delay,
+    Kind::SlowDisk,
+    Kind::FullDisk,
+    Kind::Hang,
+    Kind::DroppedHandles,
+    Kind::Resize,
+];
+/// The faults that leave the nodes and the network alone, so they must cost no lease.
+const BESIDE_THE_NODE: &[Kind] = &[
+    Kind::SlowDisk,
+    Kind::FullDisk,
+    Kind::Hang,
+    Kind::DroppedHandles,
+];
+/// The faults that only hit a minority of the machines.
+const DISKS: &[Kind] = &[
+    Kind::Wiped,
+    Kind::OldDiskReturns,
+    Kind::OldBackup,
+    Kind::FlippedBit,
+    Kind::Neighbour,
+    Kind::Cloned,
+];
 
 /// A replica that each program opens at a time of its own, in the middle of the faults.
 const LATE: ReplicaId = ReplicaId(2);
@@ -35,8 +69,8 @@ const LATENCIES: [u64; 8] = [1, 1, 1, 1, 2, 10, 40, 150];
 const SYNC_TIMES: [u64; 8] = [0, 1, 1, 1, 5, 20, 100, 600];
 /// Upper limits for a fault's length in ms, of which each fault draws one.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
-/// The time of a sync on a slow disk.
-const SLOW_SYNC: Duration = Duration::from_secs(2);
+/// The longest time that a fault adds to the way of a datagram.
+const DELAY_MAX: Duration = Duration::from_millis(200);
 /// The time between two commands of a program.
 const WORK_PERIOD: Duration = Duration::from_millis(300);
 /// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest world.
@@ -89,7 +123,7 @@ struct Run {
     faults: Vec<Fault>,
     /// The indices of the faults that last now.
     active: BTreeSet<usize>,
-    /// True in a fast network, as long as all faults were [beside the nodes](Kind::BESIDE_THE_NODE).
+    /// True in a fast network, as long as all faults were [beside the nodes](BESIDE_THE_NODE).
     must_keep_leases: bool,
     /// A node that has lost a term without a reason.
     deposed: Option<(u32, Loss)>,
@@ -186,7 +220,7 @@ impl Run {
 
     fn has(&self, node: u32, kind: Kind) -> bool {
         let mut active = self.active.iter().map(|at| &self.faults[*at]);
-        active.any(|it| it.kind == kind && (it.node == node || kind == Kind::Blackout))
+        active.any(|it| it.kind == kind && (it.host == node || kind == Kind::Blackout))
     }
 
     /// Founds the cluster, and waits until every disk has its vote.
@@ -212,7 +246,7 @@ impl Run {
         self.must_keep_leases = self.link.delay <= Duration::from_millis(10);
         for (time, at) in self.edges() {
             self.pass_until(start + time)?;
-            self.must_keep_leases &= Kind::BESIDE_THE_NODE.contains(&self.faults[at].kind);
+            self.must_keep_leases &= BESIDE_THE_NODE.contains(&self.faults[at].kind);
             self.toggle(at);
         }
         self.pass_until(self.now() + CALM)?;
@@ -235,7 +269,11 @@ impl Run {
     fn edges(&self) -> BTreeSet<(Duration, usize)> {
         let faults = self.faults.iter().enumerate();
         faults
-            .flat_map(|(at, it)| it.edges().into_iter().map(move |time| (time, at)))
+            .flat_map(|(at, it)| {
+                it.spells()
+                    .into_iter()
+                    .flat_map(move |time| [(time.start, at), (time.end, at)])
+            })
             .collect()
     }
 
@@ -261,46 +299,50 @@ impl Run {
 
     /// Draws the faults. Returns a minority of the nodes, which has all that lose data.
     fn draw_faults(&mut self) -> BTreeSet<u32> {
-        let all: Vec<_> = self.peers.iter().copied().collect();
-        let rng = &mut self.rng;
-        let mut kinds: Vec<Kind> = (0..rng.range(1, 4))
-            .map(|_| *rng.pick(Kind::MACHINES))
-            .collect();
-        let mut victims: Vec<u32> = (0..all.len() / 2).map(|_| *rng.pick(&all)).collect();
+        let (count, rng) = (
+            u32::try_from(self.hosts.len()).expect("few nodes"),
+            &mut self.rng,
+        );
+        let mut kinds = swarm(rng, MACHINES, 4);
         // While one of five nodes is removed, two are no minority; and one of two never is.
-        if kinds.contains(&Kind::Resize) {
-            victims.truncate(1);
+        let damaged_max = count as usize / 2 - usize::from(kinds.contains(&Kind::Resize));
+        if damaged_max > 0 && rng.chance(750) {
+            kinds.extend(swarm(rng, DISKS, 3));
         }
-        if all.len() > 3 || !kinds.contains(&Kind::Resize) {
-            kinds.extend((0..rng.below(4)).map(|_| *rng.pick(Kind::DISKS)));
+        let storm = Storm {
+            delay_max: DELAY_MAX,
+            limping: 500,
+            damaged_max,
+            ..Storm::new(
+                count,
+                &kinds,
+                Duration::ZERO..STORM,
+                &LENGTHS.map(Duration::from_millis),
+            )
+        };
+        let number = rng.range(1, 8);
+        self.faults = storm.overlapping(rng, number);
+        for resize in self.faults.iter_mut().filter(|it| it.kind == Kind::Resize) {
+            resize.host = count;
         }
-        for _ in 0..rng.range(1, 8) {
-            let (kind, start) = (*rng.pick(&kinds), rng.duration(STORM));
-            let node = match kind {
-                Kind::Resize => all[all.len() - 1],
-                _ if Kind::DISKS.contains(&kind) => *rng.pick(&victims),
-                _ => *rng.pick(&all),
-            };
-            let (other, longest) = (*rng.pick(&all), Duration::from_millis(*rng.pick(&LENGTHS)));
-            let end = start + Duration::from_millis(1) + rng.duration(longest);
-            self.faults.push(Fault {
-                kind,
-                node,
-                other,
-                start,
-                end,
-                rhythm: kind.draw_rhythm(rng),
-            });
+        let damage = self.faults.iter().filter(|it| it.kind.loses_data());
+        let mut victims: BTreeSet<_> = damage.map(|it| it.host).collect();
+        for host in minority(rng, count) {
+            if victims.len() < damaged_max.max(1) {
+                victims.insert(host);
+            }
         }
-        victims.into_iter().collect()
+        victims
     }
 
     /// Begins or ends a fault.
     fn toggle(&mut self, at: usize) {
         let begins = self.active.insert(at) || !self.active.remove(&at);
-        let Fault { kind, node, .. } = self.faults[at];
+        let Fault {
+            kind, host: node, ..
+        } = self.faults[at];
         let count = self.hosts.len();
-        if Kind::DISKS.contains(&kind)
+        if DISKS.contains(&kind)
             && (begins || matches!(kind, Kind::OldDiskReturns | Kind::Neighbour | Kind::Cloned))
         {
             self.switch_off(node);
@@ -321,7 +363,7 @@ impl Run {
                     disk.clone_from(backup);
                     disk.doubt(Trust::Copied);
                 }
-                Kind::Damaged => disk.doubt(Trust::Damaged),
+                Kind::FlippedBit => disk.doubt(Trust::Damaged),
                 _ => *disk = Disk::default(),
             }
         }
@@ -390,21 +432,8 @@ impl Run {
             .iter()
             .flat_map(|from| self.peers.iter().map(move |to| (from, to)))
         {
-            let mut active = self.active.iter().map(|at| &self.faults[*at]);
-            let is_pair =
-                |it: &Fault| [(it.node, it.other), (it.other, it.node)].contains(&(from, to));
-            let mut link = self.link.clone();
-            link.cut = active.any(|it| it.kind == Kind::CutFromOne && is_pair(it))
-                || self.has(from, Kind::Cut)
-                || self.has(to, Kind::Cut)
-                || self.has(to, Kind::Deaf);
-            if self.has(from, Kind::Lossy) || self.has(to, Kind::Lossy) {
-                (link.loss, link.duplicate, link.reorder, link.late) =
-                    (100, 50, 100, Duration::from_millis(200));
-            }
-            if self.has(from, Kind::Far) || self.has(to, Kind::Far) {
-                link.delay += DISTANCE;
-            }
+            let active = self.active.iter().map(|at| &self.faults[*at]);
+            let link = link_under(active, (from, to), self.link.clone());
             if from != to {
                 self.world.apply(&Verb::Link {
                     from: vec![NodeId(from)],
@@ -534,7 +563,7 @@ impl Run {
         let is_victim = |node| {
             self.faults
                 .iter()
-                .any(|it| it.node == node && Kind::DISKS.contains(&it.kind))
+                .any(|it| it.host == node && DISKS.contains(&it.kind))
         };
         let mut retired = self
             .hosts
@@ -569,7 +598,7 @@ impl Run {
     fn has_paused(&self, node: u32) -> bool {
         self.faults
             .iter()
-            .any(|it| it.kind == Kind::Pause && it.node == node)
+            .any(|it| it.kind == Kind::Pause && it.host == node)
     }
 
     /// Returns true if a node's registry has all peers as voters, and none of its commands is under way. In a slow world, a command that

@@ -6,7 +6,7 @@
 //! | no harm | no reachable node is fenced, and no machine outside the cluster loses a packet |
 //! | placed | everything runs without a clean-up, soon after a round's last fault |
 //!
-//! `RINGWRIGHT_MINUTES` (default 60), `RINGWRIGHT_NODES` (4), `RINGWRIGHT_SEED` and `RINGWRIGHT_ONLY=kill,cut` vary a run. A failure
+//! `RINGWRIGHT_MINUTES` (default 60), `RINGWRIGHT_NODES` (4), `RINGWRIGHT_SEED` and `RINGWRIGHT_ONLY=kill,unplug` vary a run. A failure
 //! prints the line that repeats its round: the same faults, though not to the millisecond.
 #![expect(clippy::disallowed_methods, reason = "real daemons run in real time")]
 
@@ -17,13 +17,13 @@ mod watch;
 use std::str::FromStr;
 use std::sync::atomic::Ordering;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use fastrand::Rng;
+use ringwright_faults::{FaultKind, Rng, Storm};
 use ringwright_testbed::Lab;
 
 use self::cluster::{ADDRESSES, Cluster, Setup};
-use self::verbs::{Fault, VERBS, seconds};
+use self::verbs::{KINDS, Lasting, WITHOUT_PACEMAKER, cause};
 use self::watch::Watch;
 
 /// Returns the value of the variable `RINGWRIGHT_` and this name.
@@ -57,7 +57,7 @@ impl Drop for Running<'_> {
 }
 
 fn campaign(name: &str, setup: Setup) {
-    let seed = setting("SEED").unwrap_or_else(|| fastrand::u64(..1 << 32));
+    let seed = setting("SEED").unwrap_or_else(|| UNIX_EPOCH.elapsed().unwrap().as_secs());
     let cluster = &Cluster::up(name, setting("NODES").unwrap_or(4), setup);
     println!("seed {seed}, {} nodes", cluster.nodes);
     let mut replays = Vec::new();
@@ -74,7 +74,7 @@ fn campaign(name: &str, setup: Setup) {
         );
         let numbers = only.map_or(1..u64::MAX, |number| number..number + 1);
         for number in numbers.take_while(|_| Instant::now() < end) {
-            if !round(cluster, number, &mut Rng::with_seed(seed ^ number << 32)) {
+            if !round(cluster, number, &mut Rng::new(seed ^ number << 32)) {
                 replays.push(format!("RINGWRIGHT_SEED={seed} RINGWRIGHT_ROUND={number}"));
             }
         }
@@ -93,30 +93,36 @@ fn campaign(name: &str, setup: Setup) {
 
 /// Returns true if nothing has failed.
 fn round(cluster: &Cluster, number: u64, rng: &mut Rng) -> bool {
-    let only = setting::<String>("ONLY");
-    let is_wanted = |name| {
-        only.as_ref()
-            .is_none_or(|it| it.split(',').any(|it| it == name))
+    let further = if cluster.setup.pacemaker {
+        &[]
+    } else {
+        WITHOUT_PACEMAKER
     };
-    let verbs: Vec<_> = VERBS
-        .iter()
-        .filter(|it| is_wanted(it.name) && (it.with_pacemaker || !cluster.setup.pacemaker))
-        .collect();
-    let (mut story, mut lasting) = (Vec::new(), Vec::new());
-    let end_due = |lasting: &mut Vec<Fault<'_>>| {
+    let kinds = match setting::<String>("ONLY") {
+        Some(names) => FaultKind::named(&names).unwrap(),
+        None => [KINDS, further].concat(),
+    };
+    let (nodes, count) = (u32::try_from(cluster.nodes).unwrap(), rng.range(2, 7));
+    let (time, lengths) = (
+        Duration::from_secs(count * 2),
+        [1500, 6000, 6000].map(Duration::from_millis),
+    );
+    let storm = Storm::new(nodes, &kinds, Duration::ZERO..time, &lengths);
+    let (mut lines, mut lasting) = (Vec::new(), Vec::new());
+    let end_due = |lasting: &mut Vec<Lasting<'_>>| {
         lasting
             .extract_if(.., |it| it.ends <= Instant::now())
             .for_each(|it| it.end(cluster));
         lasting.is_empty()
     };
-    for _ in 0..rng.u32(2..=7) {
-        let fault = (rng.choice(&verbs).expect("a fault is wanted").cause)(cluster, rng);
-        story.push(fault.text.clone());
-        lasting.push(fault);
-        wait(seconds(rng, 0.0, 4.0), || {
+    let began = Instant::now();
+    for fault in storm.overlapping(rng, count) {
+        wait(fault.time.start.saturating_sub(began.elapsed()), || {
             end_due(&mut lasting);
             false
         });
+        lines.push(fault.to_string());
+        lasting.push(cause(cluster, &fault));
     }
     wait(Duration::from_mins(1), || end_due(&mut lasting));
     wait(Duration::from_secs(30), || cluster.is_whole());
@@ -143,8 +149,8 @@ fn round(cluster: &Cluster, number: u64, rng: &mut Rng) -> bool {
         cluster.watch.take_failures(),
     );
     println!(
-        "round {number}: {took:.1?} after the last fault; gap {gap:.1?}; {}",
-        story.join("; ")
+        "round {number}: {took:.1?} after the last fault; gap {gap:.1?}\n  {}",
+        lines.join("\n  ")
     );
     for failure in &failures {
         println!("  FAILED {failure}");
