@@ -43,17 +43,15 @@ fn an_excluded_node_loses_its_quorum_at_once() {
 /// The answer of the distant host arrives in time, but its watcher is paused by then, and handles its timers first.
 #[test]
 fn a_pause_of_the_watcher_does_not_count_against_a_host() {
-    for phase in (0..300).step_by(10) {
+    for phase in (0..300).step_by(7) {
         let mut c = ring_of(5, FAST);
-        let others = without(5, &[5]);
+        let rings = c.rings(5).len();
+        // The pause of node 1 stops the token, so that the other nodes begin to ping.
         c.freeze(1)
-            .link(&others, &[5], distant(ms(80)))
+            .link(&[5], &[4], distant(ms(80)))
             .pass(ms(phase));
-        c.pause(3, ms(150))
-            .pause(2, ms(150))
-            .resume(1)
-            .pass(ms(1000));
-        assert_none_excluded(&c, 5);
+        c.pause(4, ms(150)).resume(1).pass(ms(1000));
+        assert_eq!(c.rings(5).len(), rings, "{phase} ms");
     }
 }
 

@@ -215,6 +215,8 @@ impl Discovery {
 
 #[cfg(test)]
 mod tests {
+    use ringwright_totem::tuning::MTU_CHECK_INTERVAL;
+
     use super::*;
     use crate::crypto::{Cipher, Hash};
 

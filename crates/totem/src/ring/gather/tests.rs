@@ -31,6 +31,8 @@ struct Node {
     all: Vec<NodeId>,
     ring: Ring,
     now: Instant,
+    /// What the other nodes append to their JOINs.
+    observations: Observations,
 }
 
 impl Node {
@@ -43,7 +45,12 @@ impl Node {
         let all: Vec<_> = (1..=count).map(NodeId).collect();
         let config = RingConfig::new(NodeId(1), all.clone());
         let ring = Ring::new(config, 0, 0, now);
-        Self { all, ring, now }
+        Self {
+            all,
+            ring,
+            now,
+            observations: Observations::default(),
+        }
     }
 
     /// Repeats JOINs with these lists for `millis`. Returns the members of the ring that the node proposes, if any.
@@ -60,7 +67,7 @@ impl Node {
                     ring_seq: 1,
                     proc_list: self.all.clone(),
                     failed_list: failed.clone(),
-                    observations: Some(Observations::default()),
+                    observations: Some(self.observations.clone()),
                 };
                 let datagram = join.encode();
                 self.ring.handle_datagram(self.now, &datagram, &mut Silence);
@@ -118,6 +125,16 @@ fn first_join_that_excludes_a_silent_member_counts_for_consensus() {
     node.ring.cx.installed.members = ids([1, 2, 3]);
     assert_eq!(node.hears(100, &[(2, ids([]))]), None);
     assert_eq!(node.hears(50, &[(2, ids([3]))]), Some(ids([1, 2])));
+}
+
+#[test]
+fn a_member_that_was_away_is_not_believed_at_once() {
+    let mut node = Node::new();
+    node.ring.cx.installed.members = ids([1, 2, 3]);
+    node.observations.was_away = true;
+    assert_eq!(node.hears(100, &[(2, ids([]))]), None);
+    assert_eq!(node.hears(50, &[(2, ids([3]))]), None);
+    assert_eq!(node.hears(200, &[(2, ids([3]))]), Some(ids([1, 2])));
 }
 
 #[test]
