@@ -40,6 +40,17 @@ fn an_excluded_node_loses_its_quorum_at_once() {
     }
 }
 
+/// Node 5 was away, so it ranks after node 2, whose exclusion it only repeats.
+#[test]
+fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
+    for totem in [FAST, PATIENT] {
+        let mut c = ring_of(5, totem);
+        c.pause(5, ms(600)).pass(ms(100));
+        c.cut_one_way(&[1], &[2]).until_ring_of(&without(5, &[2]));
+        assert!(!c.pass(ms(600)).is_quorate(2), "{totem}");
+    }
+}
+
 /// The answer of the distant host arrives in time, but its watcher is paused by then, and handles its timers first.
 #[test]
 fn a_pause_of_the_watcher_does_not_count_against_a_host() {

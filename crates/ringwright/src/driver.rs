@@ -230,7 +230,7 @@ impl<T: Transport> Driver<T> {
         self.bind_at = None;
         if self.socket.is_some() {
             warn!(
-                "the node's address is gone from this machine: nothing can be sent or received until it returns"
+                "the node's address is gone from this machine, or has no carrier: nothing can be sent or received until it returns"
             );
             self.note(|| HostEvent::AddressGone);
         } else {

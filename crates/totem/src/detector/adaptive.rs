@@ -83,6 +83,11 @@ impl Peers {
         } else if join.failed_list.contains(&view.me) {
             signs::on_exclusion(self, view, from);
         }
+        if join.failed_list.contains(&view.me) {
+            for node in hearing::followers(self, view) {
+                signs::on_exclusion(self, view, node);
+            }
+        }
     }
 
     fn on_hint(&mut self, view: &mut View<'_>, hint: LinkHint) {

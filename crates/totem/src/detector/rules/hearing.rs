@@ -113,6 +113,26 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     !is_refusal && !candidate.is_rejected
 }
 
+/// Returns the nodes that have excluded this node together with a node that outranks it. They won't give way, whatever their own ranks.
+pub(in crate::detector) fn followers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
+    let proposals = peers
+        .candidates
+        .values()
+        .filter_map(|it| it.proposal.as_ref());
+    let excluding =
+        proposals.filter(|it| it.received >= peers.began && it.lists.is_failed(view.me));
+    let own = rank(view, view.me, &observations(peers, view));
+    let best = excluding.clone().map(|it| it.rank).min();
+    // A node that has declared itself failed is rightly excluded by all.
+    let Some(best) = best.filter(|best| *best < own && !view.lists.is_failed(view.me)) else {
+        return Vec::new();
+    };
+    excluding
+        .filter(|it| it.lists.is_candidate(best.node))
+        .map(|it| it.rank.node)
+        .collect()
+}
+
 /// Returns true if a candidate's last JOIN is an answer in this gather phase, and has this node's own lists.
 pub(in crate::detector) fn agrees(peers: &Peers, view: &View<'_>, candidate: &Candidate) -> bool {
     let is_same =

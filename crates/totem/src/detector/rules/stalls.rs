@@ -44,8 +44,12 @@ pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
 /// Learns from the return of a node that was left out of a ring.
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join: &Join) {
     let (now, peer) = (view.now, peers.peer(join.system_from));
-    // A longer silence would have ended the ring in any case. A node that knows no other nodes has restarted, or has given all up.
-    let is_stall = join.proc_list.len() > 1;
+    // A longer silence would have ended the ring in any case. A node that has stalled still takes its old ring for the majority,
+    // unlike a node that has restarted or has given all other nodes up. corosync only shows whether it knows other nodes.
+    let is_stall = join
+        .observations
+        .as_ref()
+        .map_or(join.proc_list.len() > 1, |it| it.has_majority);
     let stall = |since: &mut Option<Instant>, longest| {
         let silence = now.since(since.take()?);
         (is_stall && silence <= longest).then_some(silence)
