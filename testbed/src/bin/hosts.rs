@@ -25,8 +25,9 @@ Creates hosts on this machine, each with its own network, processes and director
   hosts poweroff I, poweron I     remove a host but for its files, create it again
   hosts dir I                     print the host's directory: etc, run, varlib, pcmk, shm, log
   hosts draw SEED N COUNT KINDS WITHIN LENGTHS
-                                  print COUNT random faults of N hosts as lines of JSON, without causing them. They begin WITHIN so
-                                  many ms, and last up to one of LENGTHS ms. KINDS and LENGTHS are separated by commas
+                                  print COUNT random faults of N hosts as lines of JSON, with times in seconds, without causing
+                                  them. They begin WITHIN so many ms, and last up to one of LENGTHS ms. KINDS and LENGTHS are
+                                  separated by commas; an unknown kind lists all kinds
 
 LAB names a set of hosts (default: lab). Sets are isolated from each other. LAB_DIR is where their directories are made.";
 
@@ -82,6 +83,7 @@ fn main() -> ExitCode {
             let kinds = FaultKind::named(kinds).unwrap_or_else(|error| panic!("{error}"));
             let lengths: Vec<_> = lengths.split(',').map(millis).collect();
             let count = u32::try_from(number(count)).expect("few hosts");
+            assert!(count >= 2, "faults need at least two hosts");
             let storm = Storm::new(count, &kinds, Duration::ZERO..millis(within), &lengths);
             print_faults(storm, number(seed) as u64, number(faults) as u64);
         }
