@@ -113,6 +113,7 @@ mod tests {
             ("wary", 80_000, 2, true, 9000),
             ("soon repaired", 60_000, 9, true, 9000),
             ("twice", 60_000, 9, true, 9000),
+            ("three times", 60_000, 9, true, 9000),
             ("no longer chance", 60_000, 9, true, 3000),
             ("lost again", 10_000, 20, true, PACKET_MIN),
         ] {
