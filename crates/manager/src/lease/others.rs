@@ -146,9 +146,9 @@ impl Others {
             if members.as_ref().is_none_or(|all| all.contains(node)) {
                 other.seen = at;
                 // Other members may have installed a ring that this node gave up. This node's next ring doesn't show that it was
-                // away, so it has to say so.
+                // away, so it has to say so. This node may also have vouched since that token, while the ring was stuck.
                 if ring != self.ring {
-                    other.supported_here = Some(at);
+                    other.supported_here = other.supported_here.max(Some(at));
                 }
             }
         }
@@ -402,6 +402,19 @@ mod tests {
     #[test]
     fn the_wait_starts_at_the_last_token_of_the_old_ring() {
         assert_eq!(free(&after_the_loss_of_node_4()), at(1000) + wait_of(SHORT));
+    }
+
+    /// A new ring gets stuck after its first tokens, and the holder goes on asking for vouchers.
+    #[test]
+    fn a_ring_that_is_given_up_does_not_hide_a_later_voucher() {
+        let mut others = new(0);
+        install(&mut others, 500, &[1, 2, 3, 4, 5], &[2, 3, 4, 5]);
+        others.on_terms(at(600), NodeId(4), &terms(Some(SHORT), true));
+        others.on_token(ring(1000), at(1000), || Some(ids(&[1, 2, 3, 4, 5])));
+        others.on_vouching(at(4000), NodeId(4));
+        install(&mut others, 4300, &[1, 2, 3], &[]);
+        others.on_support(at(4400), &others.support(at(4400)));
+        assert_eq!(free(&others), at(4000) + wait_of(SHORT));
     }
 
     #[test]
