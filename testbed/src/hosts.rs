@@ -389,8 +389,8 @@ impl Hosts {
         );
     }
 
-    /// Lets a host's packets pass a queue with a rate in kbit/s and a length in bytes: those that it sends if `is_outbound`, and
-    /// otherwise those that it receives. `None` removes the queue, if there is one.
+    /// Lets a host's packets pass a queue with a rate in kbit/s and a length in bytes: the packets that the host sends if
+    /// `is_outbound`, and otherwise the packets that the host receives. `None` removes the queue, if there is one.
     pub fn queue(&self, host: usize, is_outbound: bool, size: Option<(u32, u32)>) {
         let (place, device) = if is_outbound {
             (host, "eth0".into())

@@ -73,7 +73,7 @@ catalogue! {
     NarrowLink => "the link of {host} carries 2 Mbit/s",
     /// The host answers no pings.
     FilteredPings => "{host} answers no pings",
-    /// The host's interface loses its carrier, and the host notices that.
+    /// The host's interface loses its carrier, and the host's kernel reports the loss to the node.
     #[doc(hidden)]
     Unplug => "{host} has no carrier",
     /// The host's interface loses its addresses.

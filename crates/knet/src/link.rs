@@ -7,8 +7,9 @@
 //!    a ping is unanswered for the timeout; the port is closed; other links answer while this one, with messages in flight, doesn't
 //! ```
 //!
-//! The times in `ringwright_totem::tuning` are minimums. No ping is repeated before its answer is late by the measured round trip, and a silence takes several
-//! unanswered pings, so both grow with a slow network or machine. Time in which this process didn't run isn't counted.
+//! The times in `ringwright_totem::tuning` are minimums. No ping is repeated before its answer is late by the measured round trip, and
+//! a silence takes several unanswered pings, so both grow with a slow network or machine.
+//! Time in which this process didn't run isn't counted.
 
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -343,7 +344,8 @@ impl Link {
     }
 
     fn turn_deaf(&mut self, now: Instant) {
-        // By corosync's defaults this is `token`, for which the ring also ignores refusals after a wrong one.
+        // By corosync's defaults, this product equals `token`. After a false report of a closed port, the ring ignores further reports
+        // for the same time.
         self.deaf_until = now + self.timing.ping_timeout * self.timing.pong_count.max(2);
     }
 

@@ -128,7 +128,7 @@ pub const GRAIN: Duration = Duration::from_millis(50);
 /// The most requests for vouchers per lease. Each request costs a datagram to and from every member.
 pub const VOUCH_REQUESTS: u32 = 8;
 /// A holder asks for vouchers while at least this much of its lease is left. The lease then outlasts a round trip that suddenly takes
-/// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old for that.
+/// a third of a second, as when traffic moves to a spare route. Evidence from an idle token is too old to bridge such a delay.
 pub const LEASE_RESERVE: Duration = Duration::from_millis(370);
 /// A slow network lengthens a lease by at most this much beyond the lease of a patient ring. A successor that knows nothing about
 /// the holder has to wait for that longest lease.

@@ -33,7 +33,7 @@ impl Peers {
                 let was_excluded = candidate.is_excluded;
                 candidate.is_excluded = candidate.is_overdue || losers.contains(&node);
                 if candidate.is_excluded && !view.lists.is_failed(node) {
-                    // A suspect doesn't get the time of a consensus timeout, so the log shouldn't name that.
+                    // A suspect is excluded before the consensus timeout, so the log shouldn't give that timeout as the reason.
                     let reason = match (reason, candidate.suspicion) {
                         (GatherReason::ConsensusTimeout, Some(_)) => GatherReason::Unanswered(node),
                         _ => reason,

@@ -6,7 +6,7 @@ use crate::detector::observation::View;
 use crate::detector::peers::Peers;
 use crate::wire::Join;
 
-/// Handles a JOIN that is an answer, before it is recorded as the last one.
+/// Handles a JOIN that is an answer, before the candidate's `answered` is updated.
 pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &Join) {
     let candidate = peers.candidate(join.system_from);
     // After a gap, this node may have been paused, and the JOIN may be long outdated.

@@ -47,8 +47,8 @@ pub(super) fn suspect(
 pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, node: NodeId) {
     let candidate = peers.candidate(node);
     (candidate.answered, candidate.is_overdue) = (Some(view.now), false);
-    // A refusal may answer a datagram from before the node's start. One that was wrong may come from a packet filter, and would
-    // start one gather phase after the other.
+    // A refusal may answer a datagram from before the node's start. A false refusal may come from a packet filter, whose
+    // further refusals would start one gather phase after the other.
     let quiet = match candidate.suspicion.take() {
         Some((Sign::Refusal, _)) => view.timing.token,
         _ => view.timing.join * 2,

@@ -101,7 +101,7 @@ pub(super) fn learn(cx: &mut Context, join: &Join) -> Option<GatherReason> {
     for &node in &join.proc_list {
         if !cx.lists.is_failed(join.system_from) && cx.lists.add_proc(node) {
             has_grown = true;
-            // A node that is only in the sender's nodelist can't be on a ring with this one.
+            // A node that is only in the sender's nodelist can't be on a ring with this node.
             if !cx.is_known(node) {
                 cx.lists.add_failed(node);
                 cx.event(Event::Unlisted(node));
