@@ -18,13 +18,13 @@
 //!
 //! Source: corosync 3.1.7 and libqb 2.0.6, as observed.
 
+mod atomic;
 mod client;
 mod datagram;
 mod hello;
 mod listener;
 pub mod message;
 mod ring;
-mod semaphore;
 mod service;
 
 pub use client::{Blocked, Events, Full, Requests};
@@ -36,7 +36,7 @@ pub use service::Service;
 /// Length of the longest message, header included, in bytes.
 pub const MESSAGE_MAX: usize = 1 << 20;
 
-/// True if semaphores on this machine have the layout that `semaphore.rs` expects.
+/// True if semaphores on this machine have the layout that `atomic.rs` expects.
 pub const SUPPORTED: bool = cfg!(all(
     target_os = "linux",
     target_endian = "little",

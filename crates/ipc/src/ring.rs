@@ -13,12 +13,12 @@ use std::path::Path;
 use bytes::{Buf, Bytes, BytesMut};
 use nix::fcntl::posix_fallocate;
 
-use crate::semaphore::{INITIAL, Semaphore};
+use crate::atomic::{MappedHeader, NEW_SEMAPHORE};
 use crate::{MESSAGE_MAX, Message};
 
 const HEADER_LEN: usize = 8252;
-const WRITE_AT: u64 = 0;
-const READ_AT: u64 = 4;
+const WRITE_AT: usize = 0;
+const READ_AT: usize = 4;
 const SIZE_AT: usize = 8;
 const HEADER_PATH_AT: usize = 12;
 const DATA_PATH_AT: usize = 4108;
@@ -52,9 +52,8 @@ pub(crate) struct Owner {
 /// The files of a ring.
 #[derive(Debug)]
 struct Files {
-    header: File,
+    header: MappedHeader,
     data: File,
-    semaphore: Semaphore,
 }
 
 /// Creates a file of `len` zeros owned by the client. All pages are allocated: a page that can't be would kill the client.
@@ -92,25 +91,16 @@ impl Files {
             put(at, path);
         }
         put(USERS_AT, &1_i32.to_le_bytes());
-        put(SEMAPHORE_AT, &INITIAL);
+        put(SEMAPHORE_AT, &NEW_SEMAPHORE);
         header.write_all_at(&bytes, 0)?;
-        let semaphore = Semaphore::new(&header, SEMAPHORE_AT)?;
-        Ok(Self {
-            header,
-            data,
-            semaphore,
-        })
+        let header = MappedHeader::new(header)?;
+        Ok(Self { header, data })
     }
 
-    fn store(&self, at: u64, position: usize) -> io::Result<()> {
-        self.header.write_all_at(&word(position).to_le_bytes(), at)
-    }
-
-    fn load(&self, at: u64) -> io::Result<usize> {
-        let mut bytes = [0; WORD];
-        self.header.read_exact_at(&mut bytes, at)?;
-        let position = usize::try_from(u32::from_le_bytes(bytes)).unwrap_or(usize::MAX);
-        if position >= WORDS {
+    /// Returns the client's read position, or `None` if the position changes too quickly to be read.
+    fn read_position(&self) -> io::Result<Option<usize>> {
+        let position = self.header.load(READ_AT)?.map(|it| it as usize);
+        if position >= Some(WORDS) {
             return Err(broken("position outside the ring"));
         }
         Ok(position)
@@ -119,7 +109,7 @@ impl Files {
     /// Tells the client that the server has closed the connection.
     fn close(&self) {
         // The client may have truncated the file, or may be gone.
-        let _ = self.header.write_all_at(&[0; 4], USERS_AT as u64);
+        let _ = self.header.file.write_all_at(&[0; 4], USERS_AT as u64);
     }
 }
 
@@ -152,7 +142,7 @@ impl Reader {
 
     /// Appends the next `count` messages, which the client has announced, to `messages`.
     pub(crate) fn take(&mut self, count: usize, messages: &mut Vec<Bytes>) -> io::Result<()> {
-        let mut left = count;
+        let (mut left, start) = (count, self.next);
         while left > 0 {
             let mut read = self.read((left * READ_EACH).min(READ_MAX))?;
             let taken = left;
@@ -175,8 +165,8 @@ impl Reader {
                 read.advance((words(len) * WORD - CHUNK_HEADER).min(read.len()));
             }
         }
-        self.files.semaphore.take(count)?;
-        self.files.store(READ_AT, self.next)
+        self.files.header.take(SEMAPHORE_AT, count)?;
+        self.files.header.advance(READ_AT, start, self.next)
     }
 
     /// Reads `len` bytes, starting at the next message.
@@ -233,9 +223,9 @@ impl Writer {
         }
         self.write_small(end)?;
         if count > 0 {
+            self.files.header.advance(WRITE_AT, self.next, end)?;
             self.next = end;
-            self.files.store(WRITE_AT, end)?;
-            self.files.semaphore.post(count)?;
+            self.files.header.post(SEMAPHORE_AT, count)?;
         }
         Ok(count)
     }
@@ -247,7 +237,7 @@ impl Writer {
             (WORDS - 1 - used) * WORD >= len + CHUNK_HEADER + WORD
         };
         if !fits(self.read) {
-            self.read = self.files.load(READ_AT)?;
+            self.read = self.files.read_position()?.unwrap_or(self.read);
         }
         Ok(fits(self.read))
     }
